@@ -288,6 +288,7 @@ fn follow_the_page(site: &Site, control: &str) {
         });
     };
 
+    a_trim_that_waits_is_the_cause(site, &look, control);
     for command in &lossless {
         match command.starts_with("kubectl") {
             true => site.run(command, 0, "patched"),
@@ -325,4 +326,22 @@ fn follow_the_page(site: &Site, control: &str) {
         let is_foreign = |reason: &String| reason.contains("Drift") || reason == "LoweredBehindReader";
         assert!(!reasons.iter().any(is_foreign), "{topic}: {reasons:?}");
     }
+}
+
+/// No step has this `olderThan`, so both surveys have to know the declared one.
+fn a_trim_that_waits_is_the_cause(site: &Site, look: &str, control: &str) {
+    let waiting = "config: {retention.ms: 30d}, trim: {olderThan: 2d}, readers: {headroom: 1h}";
+    apply(&site.kube, "payments", &spec(waiting));
+    for look in [look.to_owned(), format!("tidemark topics --by broker {control}")] {
+        let printed = eventually("the trim to be the cause", TIMEOUT, || {
+            site.try_run(
+                &look,
+                0,
+                "payments: the declared trim has yet to delete read records",
+            )
+        });
+        assert!(printed.contains("a pending trim"), "{printed}");
+    }
+    apply(&site.kube, "payments", &spec("config: {retention.ms: 30d}"));
+    ready(&site.kube, "payments", "True/Applied");
 }

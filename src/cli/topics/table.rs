@@ -345,6 +345,7 @@ fn on_disk(topics: &[&TopicSurvey], findings: &[TopicFinding], now_ms: i64) -> V
             KeptBy::Reader
                 | KeptBy::OpenTransaction
                 | KeptBy::NextPass
+                | KeptBy::PendingTrim
                 | KeptBy::Compaction
                 | KeptBy::ForeignTiering
         );

@@ -30,7 +30,7 @@ pub struct DirectorySurvey {
     pub volume: Option<(i64, i64)>,
     /// Bytes of all its logs, also of the topics that were not surveyed.
     pub log_bytes: i64,
-    /// What the steps of all its topics free.
+    /// What the steps and the declared trims of all its topics free.
     pub freed_bytes: i64,
     /// The topics with a replica here. The largest saving comes first, and those that are kept for months come last.
     pub topics: Vec<TopicOnDisk>,
@@ -59,7 +59,7 @@ pub struct TopicOnDisk {
     pub due_bytes: i64,
     /// The step of its diagnosis, if that frees something here.
     pub step: Option<FreeingStep>,
-    /// The bytes that this step frees here at least.
+    /// The bytes that this step frees here at least, or without one the trim that is declared.
     pub freed_bytes: i64,
     /// Its counted readers in words, those with most to read first.
     pub readers: String,
@@ -243,10 +243,9 @@ impl TopicOnDisk {
         let shares = |partition: &PartitionSurvey| diagnosis?.by_partition.get(&partition.partition).copied();
         let (due_bytes, freed_bytes) = match diagnosis {
             // An engine has the whole topic on its volume, and its control API does not send the shares.
-            Some(whole) if topic.disk.as_ref().is_some_and(|disk| disk.is_exact) => (
-                whole.due_bytes,
-                whole.step.as_ref().map_or(0, |step| step.frees_bytes),
-            ),
+            Some(whole) if topic.disk.as_ref().is_some_and(|disk| disk.is_exact) => {
+                (whole.due_bytes, whole.freed_bytes())
+            }
             _ => (
                 sum(&|partition| Some(shares(partition)?.0)),
                 sum(&|partition| Some(shares(partition)?.1)),

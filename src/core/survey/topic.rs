@@ -319,6 +319,21 @@ impl TopicSurvey {
         Some(read_to.min(open.unwrap_or(i64::MAX)))
     }
 
+    /// The offset up to which a trim with this `olderThan` deletes, at the present positions of the readers.
+    pub(super) fn trim_end(&self, partition: &PartitionSurvey, older_than_ms: i64) -> Option<i64> {
+        Some(
+            self.trimmable_to(partition)?
+                .min(partition.first_younger(older_than_ms)?),
+        )
+    }
+
+    /// The age from which on its declared trim deletes, unless its resource is paused, ms.
+    pub(super) fn running_trim_ms(&self) -> Option<i64> {
+        let is_paused = self.managed_by.as_ref().is_some_and(|resource| resource.paused);
+        let older_than_ms = self.trim_older_than_ms.filter(|_| !is_paused)?;
+        Some(older_than_ms.max(self.min_age_ms.unwrap_or(0)))
+    }
+
     /// Whether its readers have reached an open transaction that keeps most of a partition from trim.
     pub(super) fn waits_for_transaction(&self, partition: &PartitionSurvey) -> bool {
         let first = partition

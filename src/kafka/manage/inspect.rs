@@ -124,7 +124,19 @@ async fn survey_topics(
     } else {
         SurveyDepth::Readers
     };
+    let records = declared.all();
+    let trim_of = |topic: &Arc<str>| {
+        let trimmed = manager
+            .trim_controller()
+            .declared_trim(topic, records.get(topic)?)?;
+        Some((Arc::clone(topic), trimmed.policy.older_than_ms))
+    };
     let request = SurveyRequest {
+        declared_trims: topics
+            .iter()
+            .filter(|_| query.advice)
+            .filter_map(trim_of)
+            .collect(),
         markers: super::history::all_markers(cluster, &now.state, &topics),
         topics: Some(topics),
         max_fetches: SurveyPage::MAX_ENTRIES,
@@ -139,7 +151,6 @@ async fn survey_topics(
     if query.advice && query.topics.is_empty() && query.after.is_none() && declared.shows_all() {
         survey.internal_at_risk = Box::pin(internal_at_risk(cluster.client(), &now.state)).await;
     }
-    let records = declared.all();
     manager
         .trim_controller()
         .complete(&mut survey, &now.state, &records);
@@ -155,7 +166,7 @@ async fn survey_topics(
             (topic.managed_by, topic.declared_spec) = (Some(resource), Some(spec));
         }
     }
-    // Trim and the resources are known only now.
+    // What trim keeps and the resources are known only now.
     survey.diagnose(query.trim_older_than_ms);
     for topic in &mut survey.topics {
         let record = records.get(topic.name.as_str()).cloned().unwrap_or_default();

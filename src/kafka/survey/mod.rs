@@ -16,7 +16,7 @@ mod scan;
 mod segments;
 mod tombstones;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -83,6 +83,8 @@ pub struct SurveyRequest {
     pub pace: SurveyPace,
     /// The `olderThan` whose saving is estimated, instead of one that suits each topic, ms.
     pub trim_floor_ms: Option<i64>,
+    /// By topic, the `olderThan` that a resource of this process declares, ms.
+    pub declared_trims: BTreeMap<Arc<str>, i64>,
     /// How long readers must be able to stop under an advised `retention.ms`, ms.
     pub outage_ms: i64,
     /// How long a group without members may seem to stand still before its next commit.
@@ -101,6 +103,7 @@ impl SurveyRequest {
             max_fetches: usize::MAX,
             pace: SurveyPace::Command,
             trim_floor_ms: None,
+            declared_trims: BTreeMap::new(),
             outage_ms: DEFAULT_OUTAGE_MS,
             commit_expected_ms: COMMIT_EXPECTED_MS,
             now_ms,
@@ -263,6 +266,11 @@ impl Surveyor {
                 topic.offsets_retention_ms = settings.ok().and_then(|settings| settings.offsets_retention_ms);
             }
             state.published.describe(&mut topic);
+            topic.trim_older_than_ms = request
+                .declared_trims
+                .get(name)
+                .copied()
+                .or(topic.trim_older_than_ms);
             survey.topics.push(topic);
         }
         // A poll reads positions before logs, so a group that commits and then deletes what it has read, as Kafka

@@ -1,5 +1,5 @@
 //! What keeps the oldest bytes of one log, and until when.
-use super::{DiskSettings, FUTURE_FROM_MS, KeptBy, RemoteStorage};
+use super::{DiagnosisTerms, DiskSettings, FUTURE_FROM_MS, KeptBy, RemoteStorage};
 use crate::survey::{OffsetSpan, PartitionSurvey, RetentionLimits, TopicSurvey};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -8,6 +8,8 @@ pub(super) struct LogCause {
     pub until_ms: Option<i64>,
     /// The bytes of the largest replica that the next pass removes.
     pub due_bytes: i64,
+    /// Those that go beyond them once the declared trim has caught up.
+    pub pending_trim_bytes: i64,
 }
 
 /// One log with all that decides about it.
@@ -26,7 +28,7 @@ pub(super) fn of_log(
     topic: &TopicSurvey,
     settings: &DiskSettings,
     partition: &PartitionSurvey,
-    now_ms: i64,
+    terms: DiagnosisTerms,
 ) -> Option<LogCause> {
     let log = Log {
         topic,
@@ -35,22 +37,27 @@ pub(super) fn of_log(
         limits: topic.limits_on(partition)?,
         offsets: *partition.offsets.as_ref().ok()?,
         size: partition.size_bytes.filter(|bytes| *bytes > 0)?,
-        now_ms,
+        now_ms: terms.now_ms,
     };
     let due_bytes = match settings.remote {
         None => log.due_bytes(),
         Some(_) => 0,
     };
-    let (kept_by, until_ms) = log.kept_by(due_bytes);
+    let pending_trim_bytes = match settings.remote {
+        None if terms.has_all_readers => log.pending_trim_bytes(due_bytes).unwrap_or(0),
+        _ => 0,
+    };
+    let (kept_by, until_ms) = log.kept_by(due_bytes, pending_trim_bytes);
     Some(LogCause {
         kept_by,
         until_ms,
         due_bytes,
+        pending_trim_bytes,
     })
 }
 
 impl Log<'_> {
-    fn kept_by(&self, due_bytes: i64) -> (KeptBy, Option<i64>) {
+    fn kept_by(&self, due_bytes: i64, pending_trim_bytes: i64) -> (KeptBy, Option<i64>) {
         let partition = self.partition;
         match self.settings.remote {
             Some(RemoteStorage::Foreign { .. }) => return (KeptBy::ForeignTiering, None),
@@ -68,7 +75,10 @@ impl Log<'_> {
                 within_ms.map(|ms| self.now_ms.saturating_add(ms)),
             );
         }
-        if self.topic.compacted && self.limits == RetentionLimits::default() {
+        // A trim is always a safety margin behind the readers, so a small share is no cause.
+        if pending_trim_bytes > self.size / 10 {
+            (KeptBy::PendingTrim, None)
+        } else if self.topic.compacted && self.limits == RetentionLimits::default() {
             (KeptBy::Compaction, None)
         } else if self.is_held_by_future() {
             let is_first = partition.oldest_ms > Some(self.now_ms);
@@ -130,6 +140,17 @@ impl Log<'_> {
             .due_bytes
             .or(by_start.max(by_size).max(by_time()))
             .unwrap_or(0)
+    }
+
+    /// What the declared trim frees at least beyond the next pass, at the present positions of the readers.
+    fn pending_trim_bytes(&self, due_bytes: i64) -> Option<i64> {
+        let (partition, log_start) = (self.partition, self.offsets.log_start);
+        let end = self.topic.trim_end(partition, self.topic.running_trim_ms()?)?;
+        let gone = self
+            .settings
+            .freed_by_trim(partition, Some(end).filter(|end| *end > log_start)?)?;
+        let deleted = partition.closed_before(log_start).unwrap_or(0).max(due_bytes);
+        Some(gone.saturating_sub(deleted).max(0))
     }
 
     fn is_overdue(&self) -> bool {

@@ -39,10 +39,12 @@ pub struct ExpectedLoss {
 impl Examined<'_> {
     /// There is none where no lossless step could be advised either, whatever the readers had read.
     pub(super) fn lossy_step(&self, kept_by: KeptBy) -> Option<LossyStep> {
-        use KeptBy::{OlderThan, Reader, RetentionBytes, RetentionMs};
+        use KeptBy::{OlderThan, PendingTrim, Reader, RetentionBytes, RetentionMs};
         let topic = self.topic;
-        let is_advised = matches!(kept_by, RetentionMs | RetentionBytes | OlderThan | Reader)
-            && !self.settings.is_exact
+        let is_advised = matches!(
+            kept_by,
+            RetentionMs | RetentionBytes | OlderThan | PendingTrim | Reader
+        ) && !self.settings.is_exact
             && self.terms.has_all_readers
             && topic.largest_replicas_bytes() >= MIN_DIAGNOSED_BYTES
             && topic.looks_like_state().is_none()

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 pub use step::{FreeingStep, MIN_DIAGNOSED_BYTES};
 
 use self::step::{Examined, floors_ms};
-use super::TopicSurvey;
+use super::{PartitionSurvey, TopicSurvey};
 use crate::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS, SEGMENT_BYTES, SEGMENT_MS};
 use crate::units::HOUR_MS;
 
@@ -60,6 +60,14 @@ impl DiskSettings {
             false => "segment.ms is low enough, so wait for further writes",
         };
         format!("only whole segments leave the disk; {cure}")
+    }
+
+    /// The bytes that a log loses at least by a trim up to an offset. Only the engine's trim takes the active segment.
+    fn freed_by_trim(&self, log: &PartitionSurvey, end: i64) -> Option<i64> {
+        match self.is_exact {
+            true => log.expiring_before(end),
+            false => log.closed_before(end),
+        }
     }
 
     pub(crate) fn inherits(&self, key: &str) -> bool {
@@ -116,6 +124,8 @@ pub enum KeptBy {
     Uploads,
     /// The topic has the tiered storage of another vendor.
     ForeignTiering,
+    /// Trim is on, they are read and older than `olderThan`, and it has yet to delete them.
+    PendingTrim,
 }
 
 /// Why records go before `retention.ms` has passed since they were written.
@@ -142,13 +152,16 @@ pub struct Diagnosis {
     pub summary: String,
     /// Bytes on all replicas that are deleted or expired, and that the next pass removes.
     pub due_bytes: i64,
+    /// Bytes on all replicas that the declared trim frees at least, once it has deleted what is read and old enough.
+    #[serde(default)]
+    pub pending_trim_bytes: i64,
     pub step: Option<FreeingStep>,
     /// Why there is no step, or what to do instead of one.
     pub no_step: Option<String>,
     /// What frees more, at a loss.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lossy_step: Option<LossyStep>,
-    /// By partition, its part of `due_bytes` and of what the step frees, on its largest replica.
+    /// By partition, its part of `due_bytes` and of [`freed_bytes`](Self::freed_bytes), on its largest replica.
     #[serde(skip)]
     pub by_partition: BTreeMap<i32, (i64, i64)>,
 }
@@ -164,14 +177,23 @@ impl Diagnosis {
         if topic.looks_like_state().is_none() && !topic.is_kept_long() {
             ages.extend(floors_ms(topic, trim_floor_ms));
         }
+        let declared_ms = topic.running_trim_ms().filter(|ms| !ages.contains(ms));
+        ages.extend(declared_ms);
         ages
+    }
+
+    /// What comes free at least on all replicas without a loss: by its step, or else by the trim that is declared.
+    pub(super) fn freed_bytes(&self) -> i64 {
+        self.step
+            .as_ref()
+            .map_or(self.pending_trim_bytes, |step| step.frees_bytes)
     }
 
     /// The diagnosis of a topic. There is none where it is empty, or where its sizes or settings are unknown.
     pub fn of(topic: &TopicSurvey, terms: DiagnosisTerms) -> Option<Self> {
         let settings = topic.disk.as_ref()?;
         let logs = topic.partitions.iter().filter_map(|partition| {
-            let cause = cause::of_log(topic, settings, partition, terms.now_ms)?;
+            let cause = cause::of_log(topic, settings, partition, terms)?;
             Some((partition, cause))
         });
         let examined = Examined {
@@ -182,9 +204,15 @@ impl Diagnosis {
             logs: logs.collect(),
         };
         let &(partition, cause) = examined.deciding()?;
+        let pending = examined.pending_trim();
+        let pending_trim_bytes = examined.on_all_replicas(&pending);
         let (step, no_step, freed) = match examined.step(cause.kept_by) {
             Ok((step, freed)) => (Some(step), None, freed),
-            Err(why) => (None, Some(why.sentence(&examined, partition)), BTreeMap::new()),
+            Err(why) => (
+                None,
+                Some(why.advice(&examined, partition, pending_trim_bytes)),
+                pending,
+            ),
         };
         let shares = examined.logs.iter().map(|(log, cause)| {
             let freed = freed.get(&log.partition).copied().unwrap_or(0);
@@ -198,6 +226,7 @@ impl Diagnosis {
             until_ms: cause.until_ms,
             summary: render::summary(topic, partition, cause.kept_by),
             due_bytes: due.fold(0, i64::saturating_add),
+            pending_trim_bytes,
             step,
             no_step,
             lossy_step: examined.lossy_step(cause.kept_by),

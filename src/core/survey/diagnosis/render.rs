@@ -5,7 +5,7 @@ use crate::contract::list_readers;
 use crate::keys::{LOCAL_RETENTION_MS, RETENTION_BYTES, RETENTION_MS};
 use crate::survey::{CommandLines, DeclaringTopic, NextStep, PartitionSurvey, ReaderSurvey, TopicSurvey};
 use crate::telemetry::text;
-use crate::units::{about_duration_ms, show_duration_ms};
+use crate::units::{about_bytes, about_duration_ms, show_duration_ms};
 
 /// How long the trim of a step watches the readers. It is short, because a disk is filling up.
 const WATCHED_FOR: &str = "10s";
@@ -16,6 +16,8 @@ pub(in crate::survey) const FUTURE_CURE: &str =
 pub(in crate::survey) const IGNORE_FUTURE: &str = "set tidemark.ignore.timestamps.ahead.ms=60s";
 pub(in crate::survey) const SECONDS_CURE: &str =
     "have the producer send milliseconds, or set message.timestamp.type=LogAppendTime";
+const AWAIT_TRIM: &str = "wait for the trim, which first watches the readers for spec.readers.headroom; if it takes \
+     longer, the Topic's status says why";
 
 pub(super) fn summary(topic: &TopicSurvey, largest: &PartitionSurvey, kept_by: KeptBy) -> String {
     match kept_by {
@@ -36,6 +38,7 @@ pub(super) fn summary(topic: &TopicSurvey, largest: &PartitionSurvey, kept_by: K
         KeptBy::LocalRetention => LOCAL_RETENTION_MS.to_owned(),
         KeptBy::Uploads => "disabled uploads".to_owned(),
         KeptBy::ForeignTiering => "remote storage".to_owned(),
+        KeptBy::PendingTrim => "a pending trim".to_owned(),
     }
 }
 
@@ -47,6 +50,7 @@ fn cure(examined: &Examined<'_>, largest: &PartitionSurvey, kept_by: KeptBy) -> 
         (KeptBy::Compaction, _) if examined.terms.is_full => ENLARGE_FOR_COMPACTION.to_owned(),
         (KeptBy::Compaction, _) => COMPACTION_CURE.to_owned(),
         (KeptBy::Reader, _) => "let that reader catch up, or ignore it if it will not return".to_owned(),
+        (KeptBy::PendingTrim, _) => AWAIT_TRIM.to_owned(),
         (KeptBy::OlderThan, _) => "a lower trim.olderThan frees it sooner".to_owned(),
         (KeptBy::OpenTransaction, _) => {
             let waiting = topic
@@ -90,7 +94,33 @@ fn named(reader: &ReaderSurvey) -> String {
 }
 
 impl NoStep {
-    pub(super) fn sentence(self, examined: &Examined<'_>, largest: &PartitionSurvey) -> String {
+    /// Its sentence, after what the declared trim has yet to free on all replicas.
+    pub(super) fn advice(
+        self,
+        examined: &Examined<'_>,
+        largest: &PartitionSurvey,
+        pending_trim_bytes: i64,
+    ) -> String {
+        let sentence = self.sentence(examined, largest);
+        if pending_trim_bytes == 0 {
+            return sentence;
+        }
+        let replicas = if examined.topic.replicas > 1 {
+            " on all replicas"
+        } else {
+            ""
+        };
+        let rest = match self {
+            Self::Cause(KeptBy::PendingTrim) | Self::TrimDeclared => "",
+            _ => "as for the rest, ",
+        };
+        format!(
+            "the declared trim has yet to delete read records, which frees at least {}{replicas}; {rest}{sentence}",
+            about_bytes(pending_trim_bytes)
+        )
+    }
+
+    fn sentence(self, examined: &Examined<'_>, largest: &PartitionSurvey) -> String {
         match self {
             Self::Cause(kept_by) => cure(examined, largest, kept_by),
             Self::Small => "it is too small to be worth a step".to_owned(),
@@ -120,9 +150,7 @@ impl NoStep {
                 None => "no reader is known".to_owned(),
             },
             Self::NoWholeSegment => "no whole segment is known to be read and old enough".to_owned(),
-            Self::TrimDeclared => {
-                "wait for its trim, which first watches the readers for spec.readers.headroom".to_owned()
-            }
+            Self::TrimDeclared => AWAIT_TRIM.to_owned(),
             Self::NoLastingReader => {
                 "trim needs a lasting reader: list its group under spec.readers.required, or lower \
                  retention.ms until there is space, which empties the partitions whose records are all older"

@@ -78,7 +78,8 @@ pub(super) struct Examined<'a> {
 
 impl<'a> Examined<'a> {
     /// The largest log among those whose cause keeps most bytes. A pass that follows a trim or removes a tenth
-    /// of the topic comes first, because nothing more should be deleted before it.
+    /// of the topic comes first, and then a trim that has yet to free a tenth, because nothing more should be deleted
+    /// before them.
     pub(super) fn deciding(&self) -> Option<&(&'a PartitionSurvey, LogCause)> {
         let mut bytes: BTreeMap<KeptBy, i64> = BTreeMap::new();
         for (log, cause) in &self.logs {
@@ -86,11 +87,24 @@ impl<'a> Examined<'a> {
         }
         let due: i64 = self.logs.iter().map(|(_, cause)| cause.due_bytes).sum();
         let is_trimmed = self.logs.iter().any(|(log, _)| log.has_deleted_segment());
-        let is_due =
-            bytes.contains_key(&KeptBy::NextPass) && (is_trimmed || due >= bytes.values().sum::<i64>() / 10);
+        let tenth = bytes.values().sum::<i64>() / 10;
+        let is_due = bytes.contains_key(&KeptBy::NextPass) && (is_trimmed || due >= tenth);
+        let is_trim_pending =
+            bytes.contains_key(&KeptBy::PendingTrim) && total(&self.pending_trim()) >= tenth;
         let (most, _) = bytes.into_iter().max_by_key(|(_, bytes)| *bytes)?;
-        let kept_by = if is_due { KeptBy::NextPass } else { most };
+        let kept_by = match most {
+            _ if is_due => KeptBy::NextPass,
+            _ if is_trim_pending => KeptBy::PendingTrim,
+            most => most,
+        };
         self.with_cause(kept_by).max_by_key(|(log, _)| log.size_bytes)
+    }
+
+    /// What the declared trim has yet to free.
+    pub(super) fn pending_trim(&self) -> Freed {
+        let logs = self.logs.iter().filter(|(_, cause)| cause.pending_trim_bytes > 0);
+        logs.map(|(log, cause)| (log.partition, cause.pending_trim_bytes))
+            .collect()
     }
 
     fn with_cause(&self, kept_by: KeptBy) -> impl Iterator<Item = &(&'a PartitionSurvey, LogCause)> {
@@ -102,13 +116,14 @@ impl<'a> Examined<'a> {
     /// The step for a topic whose bytes have this cause.
     pub(super) fn step(&self, kept_by: KeptBy) -> Found {
         use KeptBy::{
-            ActiveSegment, FutureTimestamp, NoLimit, OlderThan, Reader, RetentionBytes, RetentionMs,
+            ActiveSegment, FutureTimestamp, NoLimit, OlderThan, PendingTrim, Reader, RetentionBytes,
+            RetentionMs,
         };
         match kept_by {
             RetentionMs | RetentionBytes | NoLimit | ActiveSegment | FutureTimestamp => {
                 self.best_step(kept_by)
             }
-            OlderThan | Reader if self.terms.is_full => self.best_step(kept_by),
+            OlderThan | PendingTrim | Reader if self.terms.is_full => self.best_step(kept_by),
             // Only a shorter trim adds to the one that is declared.
             OlderThan if self.declared.is_some() => {
                 let is_shorter = |(step, _): &(FreeingStep, Freed)| {
@@ -256,16 +271,12 @@ impl<'a> Examined<'a> {
             _ => {}
         }
         let floors = floors.into_iter().filter(is_valid);
-        let below = |log: &PartitionSurvey, floor_ms: i64| {
-            Some(topic.trimmable_to(log)?.min(log.first_younger(floor_ms)?))
-        };
-        let gone = |log: &PartitionSurvey, floor_ms: i64| match self.settings.is_exact {
-            true => log.expiring_before(below(log, floor_ms)?),
-            false => log.closed_before(below(log, floor_ms)?),
+        let gone = |log: &PartitionSurvey, floor_ms: i64| {
+            self.settings.freed_by_trim(log, topic.trim_end(log, floor_ms)?)
         };
         // On Kafka, trim also deletes records of a segment that stays. Those must not be most of what it deletes.
         let is_worth_it = |floor_ms: &i64| {
-            let deleted = self.freed(|log| log.bytes_before(below(log, *floor_ms)?));
+            let deleted = self.freed(|log| log.bytes_before(topic.trim_end(log, *floor_ms)?));
             let frees_half = total(&self.freed(|log| gone(log, *floor_ms))) >= total(&deleted) / 2;
             // Where segments are unseen, more goes than is promised.
             let exceeds_segment = |(number, bytes): (&i32, &i64)| {

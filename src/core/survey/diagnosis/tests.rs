@@ -2,7 +2,8 @@ use super::*;
 use crate::contract::ReaderKind;
 use crate::survey::{
     DeclaredSpec, DirectorySurvey, LogDetails, ManagedBy, OffsetSpan, PartitionSurvey, PositionSurvey,
-    ReaderSurvey, ResourceKind, RetentionLimits, SegmentEnd, SharedStep, Survey, TrimAdvice, render,
+    ReaderSurvey, ResourceKind, RetentionLimits, SegmentEnd, SharedStep, Survey, TopicOnDisk, TrimAdvice,
+    render,
 };
 use crate::units::DAY_MS;
 
@@ -50,17 +51,20 @@ fn topic(name: &str, records: i64, read: i64, retention_days: i64) -> TopicSurve
             offset,
             bytes_before: offset * MIB,
         }));
-    for age_ms in Diagnosis::ages_needed(&topic, None) {
-        details.first_younger.insert(
-            age_ms,
-            if age_ms < HOUR_MS {
-                i64::MAX
-            } else {
-                (records - age_ms / HOUR_MS).max(0)
-            },
-        );
-    }
     topic.partitions[0].details = Some(Box::new(details));
+    with_ages(topic)
+}
+
+/// The same topic, with the offsets that a survey lists for it.
+fn with_ages(mut topic: TopicSurvey) -> TopicSurvey {
+    let ages = Diagnosis::ages_needed(&topic, None);
+    let log = &mut topic.partitions[0];
+    let records = log.offsets.as_ref().unwrap().high_watermark;
+    let first_younger = |age_ms| match age_ms {
+        ..HOUR_MS => (age_ms, i64::MAX),
+        _ => (age_ms, (records - age_ms / HOUR_MS).max(0)),
+    };
+    log.details.as_mut().unwrap().first_younger = ages.into_iter().map(first_younger).collect();
     topic
 }
 
@@ -285,4 +289,78 @@ fn what_unread_records_free_comes_with_the_loss_of_each_reader() {
     };
     assert_eq!(kept(7).unwrap().retention_ms, 7 * DAY_MS);
     assert_eq!(kept(30), None);
+}
+
+/// 400 records under a trim after five days, of which `billing` has read so many.
+fn trimmed(read: i64) -> TopicSurvey {
+    let mut trimmed = TopicSurvey {
+        trim_older_than_ms: Some(5 * DAY_MS),
+        ..with_blocked(topic("a", 400, read, 30), SEGMENT_MS, 1)
+    };
+    trimmed.readers[0].positions[0].behind_ms = Some((400 - read) * HOUR_MS);
+    with_ages(trimmed)
+}
+
+fn on_disk(topic: TopicSurvey) -> TopicOnDisk {
+    let replica = ("a", 0, topic.partitions[0].size_bytes.unwrap());
+    let mut directory = DirectorySurvey::new(&diagnosed(vec![topic]), [replica].into_iter(), true);
+    assert_eq!(directory.freed_bytes, directory.topics[0].freed_bytes);
+    directory.topics.remove(0)
+}
+
+#[test]
+fn what_a_declared_trim_has_yet_to_delete_is_counted_and_is_no_gain_of_a_loss() {
+    let waiting = on_disk(trimmed(100));
+    assert_eq!(waiting.kept_by.unwrap().0, KeptBy::PendingTrim);
+    assert_eq!((waiting.freed_bytes, waiting.step), (100 * MIB, None));
+    let advice = waiting.no_advice.unwrap();
+    assert!(
+        advice.starts_with("the declared trim has yet to delete read records, which frees at least 100"),
+        "{advice}"
+    );
+    assert!(
+        advice.contains("wait for the trim") && !advice.contains("catch up"),
+        "{advice}"
+    );
+    // Of the 328 records that are older than its three days, 100 go anyway.
+    assert_eq!(waiting.lossy_step.unwrap().frees_bytes, 228 * MIB);
+
+    // Its own olderThan counts, although no step would have that one.
+    assert_eq!(on_disk(trimmed(400)).freed_bytes, 280 * MIB);
+}
+
+#[test]
+fn the_reader_is_the_cause_where_a_declared_trim_has_little_or_nothing_to_delete() {
+    let unread = on_disk(trimmed(0));
+    assert_eq!(
+        (unread.kept_by.unwrap().0, unread.freed_bytes),
+        (KeptBy::Reader, 0)
+    );
+    assert!(unread.no_advice.unwrap().starts_with("let that reader catch up"));
+
+    let little = on_disk(trimmed(10));
+    assert_eq!(
+        (little.kept_by.unwrap().0, little.freed_bytes),
+        (KeptBy::Reader, 10 * MIB)
+    );
+    assert!(
+        little
+            .no_advice
+            .unwrap()
+            .contains("; as for the rest, let that reader")
+    );
+}
+
+#[test]
+fn nothing_is_promised_of_a_trim_that_is_done_or_paused_or_may_have_more_readers() {
+    let mut done = trimmed(100);
+    done.partitions[0].offsets.as_mut().unwrap().log_start = 100;
+    let mut paused = trimmed(100);
+    paused.managed_by.as_mut().unwrap().paused = true;
+    assert_eq!([done, paused].map(|topic| on_disk(topic).freed_bytes), [0, 0]);
+
+    let mut survey = diagnosed(vec![trimmed(100)]);
+    survey.incomplete.push("denied".to_owned());
+    survey.diagnose(None);
+    assert_eq!(survey.topics[0].diagnosis.as_ref().unwrap().pending_trim_bytes, 0);
 }
