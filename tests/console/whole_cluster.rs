@@ -273,13 +273,11 @@ fn every_topic_partition_and_group_of_a_cluster_is_shown_and_nothing_is_changed(
         &[command, "not declared", "Copy apply"],
     );
     browser.open("/disks", json!({"width": 1280}));
-    let disks: [(&str, &[&str]); 3] = [
+    let disks: [(&str, &[&str]); 4] = [
         ("#brokers tr", &["%"]),
         ("#steps .copy", &["--topic payments", "trim.olderThan"]),
-        (
-            "section tr",
-            &["clicks", "90d", "retention.ms", "keeps records for months"],
-        ),
+        ("section tr", &["clicks", "90d", "retention.ms"]),
+        ("#steps p", &["clicks", "keeps records for months"]),
     ];
     has_rows(&mut browser, "disks", &disks);
     browser.is_accessible();

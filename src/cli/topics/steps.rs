@@ -59,7 +59,7 @@ pub(super) fn lossless(topics: &[&TopicOnDisk], lines: CommandLines<'_>, width: 
     page
 }
 
-/// What the unread records of these topics would free, the most first.
+/// What the unread records of these topics would free, the most first, and last those that are kept for months.
 pub(super) fn lossy(topics: &[&TopicOnDisk], lines: CommandLines<'_>, width: usize) -> String {
     let mut found: Vec<(&TopicOnDisk, &LossyStep, i64)> = Vec::new();
     for &topic in topics {
@@ -72,7 +72,7 @@ pub(super) fn lossy(topics: &[&TopicOnDisk], lines: CommandLines<'_>, width: usi
     if found.is_empty() {
         return String::new();
     }
-    found.sort_by_key(|(.., bytes)| Reverse(*bytes));
+    found.sort_by_key(|(topic, _, bytes)| (topic.is_kept_long, Reverse(*bytes)));
     let words = "Only if that is not enough and the readers cannot catch up: these DELETE UNREAD RECORDS. A reader that stays \
                  behind loses more until you restore the limit:";
     let mut page = paragraph("", words, width);
@@ -80,8 +80,12 @@ pub(super) fn lossy(topics: &[&TopicOnDisk], lines: CommandLines<'_>, width: usi
         let mut losses = Vec::from_iter(step.losses.iter().take(MAX_READERS).map(loss));
         let further = step.losses.len().saturating_sub(MAX_READERS);
         losses.extend((further > 0).then(|| format!("-o json has {further} more")));
+        let caution = match topic.is_kept_long {
+            true => format!("; {}", FreeingStep::KEPT_LONG),
+            false => String::new(),
+        };
         let effect = format!(
-            "{}: its unread records free at least {}; {}; the limit is {}.",
+            "{}: its unread records free at least {}; {}; the limit is {}{caution}.",
             topic.name,
             about_bytes(bytes),
             losses.join(", "),
@@ -248,5 +252,28 @@ mod tests {
         assert_eq!(notes(None), [true, true, false]);
         assert_eq!(notes(Some(DeclaredSpec::default())), [false, false, true]);
         assert_eq!(lossless(&[], "".into(), usize::MAX), "");
+    }
+
+    #[test]
+    fn the_loss_of_a_topic_that_is_kept_for_months_comes_last_with_a_caution() {
+        let consents = TopicOnDisk {
+            name: "consents".to_owned(),
+            is_kept_long: true,
+            ..orders(None, true)
+        };
+        let page = lossy(
+            &[&consents, &consents, &orders(None, true)],
+            "".into(),
+            usize::MAX,
+        );
+        let (first, last) = page.split_once("consents: ").unwrap();
+        assert!(
+            first.contains("--topic orders") && !first.contains("on purpose"),
+            "{page}"
+        );
+        assert!(
+            last.contains("--topic consents") && last.contains("may be on purpose"),
+            "{page}"
+        );
     }
 }

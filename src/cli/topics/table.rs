@@ -299,14 +299,15 @@ fn retention(topic: &TopicSurvey) -> String {
     render::limits(topic, mark).unwrap_or_else(unknown)
 }
 
-/// The way out of a full volume, then the step of each large topic. Those that free most come first, unless they empty the topic.
+/// The way out of a full volume, then the step of each large topic. Those that free most come first, unless they empty
+/// the topic or it is kept for months.
 fn full_volume(topics: &[&TopicSurvey], lines: CommandLines<'_>) -> Vec<Entry> {
     let large = topics.iter();
     let mut large = Vec::from_iter(large.filter(|topic| topic.size_bytes() >= Some(MIN_DIAGNOSED_BYTES)));
     large.sort_by_cached_key(|topic| {
         let step = topic.diagnosis.as_ref().and_then(|found| found.step.as_ref());
         Reverse((
-            step.map(|step| (!step.deletes_all, step.frees_bytes)),
+            step.map(|step| (!topic.is_kept_long(), !step.deletes_all, step.frees_bytes)),
             topic.size_bytes(),
         ))
     });

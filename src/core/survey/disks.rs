@@ -110,10 +110,9 @@ impl DirectorySurvey {
             directory.freed_bytes = directory.freed_bytes.saturating_add(topic.freed_bytes);
             directory.topics.push(TopicOnDisk { bytes, ..topic });
         }
-        directory.topics.sort_by_key(|topic| {
-            let is_last = topic.is_kept_long && topic.step.is_none();
-            (is_last, Reverse((topic.freed_bytes, topic.bytes)))
-        });
+        directory
+            .topics
+            .sort_by_key(|topic| (topic.is_kept_long, Reverse((topic.freed_bytes, topic.bytes))));
         directory
     }
 
@@ -144,8 +143,8 @@ impl DirectorySurvey {
 }
 
 impl<'a> SharedStep<'a> {
-    /// The steps of these topics, in the order in which they first occur, and last those that empty a topic.
-    /// A topic may occur once for each directory.
+    /// The steps of these topics, in the order in which they first occur. Those that empty a topic come after the others,
+    /// and those of topics that are kept for months last. A topic may occur once for each directory.
     pub fn of_topics(topics: impl Iterator<Item = &'a TopicOnDisk>) -> Vec<Self> {
         let mut steps: Vec<Self> = Vec::new();
         for topic in topics {
@@ -176,7 +175,7 @@ impl<'a> SharedStep<'a> {
                 shared.topics.push(topic);
             }
         }
-        steps.sort_by_key(|shared| shared.step.deletes_all);
+        steps.sort_by_key(|shared| (shared.topics[0].is_kept_long, shared.step.deletes_all));
         steps
     }
 

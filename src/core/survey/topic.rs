@@ -12,7 +12,7 @@ use crate::retention::is_for_ever;
 use crate::state_topics::{looks_like_state, restores_table};
 use crate::units::DAY_MS;
 
-/// A topic that keeps its records for this long is taken to do so on purpose, ms.
+/// A topic that keeps its records for this long may do so on purpose, ms.
 const MONTHS_MS: i64 = 60 * DAY_MS;
 
 /// One topic.
@@ -377,8 +377,8 @@ impl TopicSurvey {
         is_cut.then_some(GoesEarly::RetentionBytes)
     }
 
-    /// Whether it keeps records for months or for ever, so that no command is offered for it.
-    pub(crate) fn is_kept_long(&self) -> bool {
+    /// Whether it keeps records for months or for ever, so that its step comes after those of other topics.
+    pub fn is_kept_long(&self) -> bool {
         let is_long = |age_ms: Option<i64>| age_ms.is_none_or(|ms| ms >= MONTHS_MS);
         !self.compacted && self.all_limits().any(|limits| is_long(limits.age_ms))
     }

@@ -66,8 +66,8 @@ impl Cause {
     /// What the diagnosis has to name, and whether it has a step.
     fn expected(self, is_engine: bool) -> (&'static str, bool) {
         match self {
-            Self::Read | Self::Unread | Self::Idle => ("RetentionMs", true),
-            Self::KeptForMonths | Self::OpenTransaction => ("RetentionMs", false),
+            Self::Read | Self::Unread | Self::Idle | Self::KeptForMonths => ("RetentionMs", true),
+            Self::OpenTransaction => ("RetentionMs", false),
             // The engine's trim takes the active segment too.
             Self::ActiveSegment => ("RetentionMs", is_engine),
             Self::OverSizeLimit => ("ActiveSegment", is_engine),

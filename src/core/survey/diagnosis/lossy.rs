@@ -48,7 +48,6 @@ impl Examined<'_> {
             && self.terms.has_all_readers
             && topic.largest_replicas_bytes() >= MIN_DIAGNOSED_BYTES
             && topic.looks_like_state().is_none()
-            && !topic.is_kept_long()
             && topic.goes_early(self.terms.now_ms) != Some(GoesEarly::TimestampsInSeconds)
             && !self.lacks_ages();
         if !is_advised {

@@ -174,7 +174,7 @@ impl Diagnosis {
             return Vec::new();
         }
         let mut ages = Vec::from_iter(topic.limits.and_then(|limits| limits.age_ms));
-        if topic.looks_like_state().is_none() && !topic.is_kept_long() {
+        if topic.looks_like_state().is_none() {
             ages.extend(floors_ms(topic, trim_floor_ms));
         }
         let declared_ms = topic.running_trim_ms().filter(|ms| !ages.contains(ms));

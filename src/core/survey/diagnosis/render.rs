@@ -129,9 +129,6 @@ impl NoStep {
                 ENLARGE_FOR_COMPACTION.to_owned()
             }
             Self::State(why) => format!("nothing is advised: {why}"),
-            Self::KeptLong => {
-                "nothing is advised: it keeps records for months, probably on purpose".to_owned()
-            }
             Self::Seconds => format!("its timestamps are in seconds; {SECONDS_CURE}"),
             Self::MinAge(ms) => format!("its records must stay for the {} of minAge", show_duration_ms(ms)),
             Self::Unread => match examined.topic.counted().max_by_key(|reader| reader.unread()) {
@@ -197,6 +194,9 @@ impl FreeingStep {
             false => edit.next_step(lines),
         }
     }
+
+    /// The caution about any step for a topic with a long retention, as a clause.
+    pub const KEPT_LONG: &str = "it keeps records for months, which may be on purpose";
 
     /// What differs if a Topic declares the trim of a step.
     pub const DECLARED_TRIM: &str = "A Topic's trim first watches the readers for spec.readers.headroom, and goes on until you take it out.";

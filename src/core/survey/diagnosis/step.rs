@@ -47,7 +47,6 @@ pub(super) enum NoStep {
     Small,
     ReadersMissing,
     State(&'static str),
-    KeptLong,
     Seconds,
     MinAge(i64),
     /// A reader needs what would free space.
@@ -146,7 +145,6 @@ impl<'a> Examined<'a> {
             }
             _ if topic.largest_replicas_bytes() < MIN_DIAGNOSED_BYTES => Err(NoStep::Small),
             Some(why) => Err(NoStep::State(why)),
-            _ if topic.is_kept_long() => Err(NoStep::KeptLong),
             _ if self.lacks_ages() => Err(NoStep::AgesUnknown),
             _ if kept_by == KeptBy::FutureTimestamp => {
                 self.size_limit(Some(kept_by))
@@ -220,6 +218,12 @@ impl<'a> Examined<'a> {
                 Some(condition) => format!("{empties}; {condition}"),
                 None => empties,
             });
+        }
+        if self.topic.is_kept_long() {
+            let clauses = [FreeingStep::KEPT_LONG]
+                .into_iter()
+                .chain(step.condition.as_deref());
+            step.condition = Some(Vec::from_iter(clauses).join("; "));
         }
         match self.on_all_replicas(&freed) {
             0 => Err(NoStep::NoWholeSegment),

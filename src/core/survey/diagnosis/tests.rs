@@ -136,7 +136,28 @@ fn the_largest_saving_comes_first_and_what_is_kept_for_months_last() {
     let steps = SharedStep::of_topics(directory.topics.iter());
     assert_eq!(
         Vec::from_iter(steps.iter().map(SharedStep::names)),
-        [["runaway"], ["a"]]
+        [["runaway"], ["a"], ["consents"]]
+    );
+    let cautions = steps
+        .iter()
+        .map(|one| one.cautions().contains("may be on purpose"));
+    assert_eq!(Vec::from_iter(cautions), [false, false, true]);
+}
+
+#[test]
+fn what_is_kept_for_months_gets_both_steps_and_what_is_kept_for_ever_none() {
+    let steps = |name, days| {
+        let found = diagnosed(vec![topic(name, 400, 100, days)])
+            .topics
+            .remove(0)
+            .diagnosis
+            .unwrap();
+        [found.step.is_some(), found.lossy_step.is_some()]
+    };
+    assert_eq!([steps("a", 60), steps("a", 364)], [[true; 2]; 2]);
+    assert_eq!(
+        [steps("a", 365), steps("app-store-changelog", 60)],
+        [[false; 2]; 2]
     );
 }
 
