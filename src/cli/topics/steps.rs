@@ -84,7 +84,7 @@ pub(super) fn lossy(topics: &[&TopicOnDisk], lines: CommandLines<'_>, width: usi
             true => format!("; {}", FreeingStep::KEPT_LONG),
             false => String::new(),
         };
-        let effect = format!(
+        let mut effect = format!(
             "{}: its unread records free at least {}; {}; the limit is {}{caution}.",
             topic.name,
             about_bytes(bytes),
@@ -96,6 +96,9 @@ pub(super) fn lossy(topics: &[&TopicOnDisk], lines: CommandLines<'_>, width: usi
             Some(declared) => accepted_edit(topic, declared, step, &setting, lines),
             None => unguarded_change(&topic.name, step, &setting, lines),
         };
+        if next.command.is_some() && undoes_advised_trim(topic, step) {
+            effect.push_str(" This also removes the trim of the step above, if you have set it.");
+        }
         page.push_str(&entry(&effect, &next, width));
     }
     page
@@ -107,6 +110,15 @@ fn loss(loss: &ExpectedLoss) -> String {
         0 => format!("{reader} would lose none yet"),
         records => format!("{reader} would lose up to {}", text::plural(records, "record")),
     }
+}
+
+/// Whether the edit has to take off the trim of the lossless step, and no trim that is declared already, because
+/// `olderThan` has to be below `retention.ms`.
+fn undoes_advised_trim(topic: &TopicOnDisk, step: &LossyStep) -> bool {
+    let advised_ms = topic.step.as_ref().and_then(|step| step.trim_older_than_ms);
+    let limit_ms = Some(step.retention_ms);
+    let declared = topic.edited_in.as_ref();
+    declared.is_some_and(|declared| declared.trim_older_than_ms < limit_ms && advised_ms >= limit_ms)
 }
 
 /// The edit that lowers the limit and accepts this one loss.
@@ -124,18 +136,15 @@ fn accepted_edit(
         )
         .into();
     }
-    // The edit has to be valid after the lossless step too.
-    let advised_trim_ms = topic.step.as_ref().and_then(|step| step.trim_older_than_ms);
-    let declared = DeclaringTopic {
-        trim_older_than_ms: declared.trim_older_than_ms.max(advised_trim_ms),
-        ..declared.clone()
-    };
     let mut config = declared.spec.config.clone();
     config.insert(RETENTION_MS.to_owned(), step.retention_ms.to_string());
     let accepted = AcceptedLoss::of_settings(&config)
         .unspent(&declared.spec.spent_acceptances)
         .to_string();
-    let edit = declared.edit(setting);
+    let mut edit = declared.edit(setting);
+    if undoes_advised_trim(topic, step) {
+        edit = edit.without_advised_trim();
+    }
     edit.with_annotation(ACCEPT_LOSS_ANNOTATION, &accepted)
         .next_step(lines)
 }
@@ -275,5 +284,29 @@ mod tests {
             last.contains("--topic consents") && last.contains("may be on purpose"),
             "{page}"
         );
+    }
+
+    #[test]
+    fn a_trim_is_removed_only_if_it_is_declared_or_advised_and_the_words_say_which() {
+        let page = |kind, declared_ms, is_advised: bool| {
+            let mut topic = orders(Some(DeclaredSpec::default()), true);
+            topic.step = topic.step.filter(|_| is_advised);
+            let declared = topic.edited_in.as_mut().unwrap();
+            (declared.resource.kind, declared.trim_older_than_ms) = (kind, declared_ms);
+            last(&topic)
+        };
+        for kind in [ResourceKind::Manifest, ResourceKind::Topic] {
+            let advised = page(kind, None, true);
+            assert_eq!(
+                advised
+                    .matches("the trim of the step above, if you have set it")
+                    .count(),
+                1,
+                "{advised}"
+            );
+            assert!(!page(kind, None, false).contains("trim"));
+            assert!(!page(kind, Some(3 * HOUR_MS), true).contains("step above"));
+        }
+        assert!(page(ResourceKind::Manifest, Some(3 * HOUR_MS), true).contains("and remove the trim and"));
     }
 }

@@ -134,6 +134,7 @@ impl TopicEdit<'_> {
         let (key, value) = setting.split_once('=').unwrap_or((setting, ""));
         if key.starts_with("trim.") {
             self.set_trim(Some(value));
+            self.clauses.push(format!("set `spec.trim.olderThan={value}`"));
             return self;
         }
         // Strimzi takes no units.
@@ -148,7 +149,17 @@ impl TopicEdit<'_> {
         if limit_ms.is_some() && self.topic.trim_older_than_ms >= limit_ms {
             // `olderThan` has to be below `retention.ms`.
             self.set_trim(None);
+            self.clauses.push("remove the trim".to_owned());
         }
+        self
+    }
+
+    /// The same, which also takes off the trim of an earlier step. The resource has that only if the step was taken.
+    #[must_use]
+    pub fn without_advised_trim(mut self) -> Self {
+        self.set_trim(None);
+        self.clauses
+            .push("remove the trim of the step above, if you have set it,".to_owned());
         self
     }
 
@@ -158,10 +169,6 @@ impl TopicEdit<'_> {
         } else {
             self.patch["spec"]["trim"] = older_than.map(|age| json!({"olderThan": age})).into();
         }
-        self.clauses.push(match older_than {
-            Some(age) => format!("set `spec.trim.olderThan={age}`"),
-            None => "remove the trim".to_owned(),
-        });
     }
 
     /// The same, which passes although no reader is known. It comes after all other parts of the edit.

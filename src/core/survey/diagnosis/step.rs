@@ -130,7 +130,11 @@ impl<'a> Examined<'a> {
                         && step.trim_older_than_ms < self.topic.trim_older_than_ms
                 };
                 let found = self.best_step(kept_by).ok().filter(is_shorter);
-                found.ok_or(NoStep::Cause(kept_by))
+                let min_age_ms = self
+                    .topic
+                    .min_age_ms
+                    .filter(|ms| Some(*ms) >= self.topic.trim_older_than_ms);
+                found.ok_or(min_age_ms.map_or(NoStep::Cause(kept_by), NoStep::MinAge))
             }
             _ => Err(NoStep::Cause(kept_by)),
         }
@@ -304,6 +308,8 @@ impl<'a> Examined<'a> {
                     NoStep::Unread
                 } else if closed.is_empty() {
                     NoStep::Cause(KeptBy::ActiveSegment)
+                } else if let Some(ms) = self.min_age_in_the_way(&read, gone) {
+                    NoStep::MinAge(ms)
                 } else {
                     NoStep::NoWholeSegment
                 },
@@ -321,6 +327,21 @@ impl<'a> Examined<'a> {
             ..self.step_by_age("trim.olderThan", floor_ms)
         };
         self.found(step, freed)
+    }
+
+    /// Its `minAge`, if that alone keeps the bytes that could go `at_any_age`.
+    fn min_age_in_the_way(
+        &self,
+        at_any_age: &Freed,
+        gone: impl Fn(&PartitionSurvey, i64) -> Option<i64>,
+    ) -> Option<i64> {
+        let min_age_ms = self.topic.min_age_ms?;
+        let is_floor = self
+            .terms
+            .trim_floor_ms
+            .is_none_or(|chosen_ms| chosen_ms <= min_age_ms);
+        (is_floor && !at_any_age.is_empty() && self.freed(|log| gone(log, min_age_ms)).is_empty())
+            .then_some(min_age_ms)
     }
 
     /// Why no trim frees anything of a full volume.
@@ -390,7 +411,13 @@ impl<'a> Examined<'a> {
             )
         };
         let chosen = self.longest_floor(floors.filter(|ms| *ms >= least_ms), gone);
-        let (floor_ms, freed) = chosen.ok_or(NoStep::NoWholeSegment)?;
+        let (floor_ms, freed) = chosen.ok_or_else(|| {
+            let closed = self.freed(|log| log.closed_before(i64::MAX));
+            let min_age_ms = self
+                .min_age_in_the_way(&closed, gone)
+                .filter(|ms| *ms >= least_ms);
+            min_age_ms.map_or(NoStep::NoWholeSegment, NoStep::MinAge)
+        })?;
         let step = FreeingStep {
             condition: Some(LIFT_LIMIT.to_owned()),
             ..self.step_by_age(RETENTION_MS, floor_ms)

@@ -91,14 +91,6 @@ fn the_longest_floor_that_frees_most_of_it_is_advised() {
     assert_eq!(step(topic("a", 400, 400, 30)).unwrap(), ["trim.olderThan=3d"]);
     assert_eq!(step(topic("a", 100, 100, 30)).unwrap(), ["trim.olderThan=1d"]);
     assert_eq!(step(topic("a", 20, 20, 30)).unwrap(), ["trim.olderThan=1h"]);
-    let kept = TopicSurvey {
-        min_age_ms: Some(DAY_MS),
-        ..topic("a", 20, 20, 30)
-    };
-    assert_eq!(
-        step(kept).unwrap_err(),
-        "no whole segment is known to be read and old enough"
-    );
     assert!(
         step(topic("a", 20, 0, 30))
             .unwrap_err()
@@ -384,4 +376,35 @@ fn nothing_is_promised_of_a_trim_that_is_done_or_paused_or_may_have_more_readers
     survey.incomplete.push("denied".to_owned());
     survey.diagnose(None);
     assert_eq!(survey.topics[0].diagnosis.as_ref().unwrap().pending_trim_bytes, 0);
+}
+
+#[test]
+fn min_age_is_named_where_it_alone_keeps_the_bytes() {
+    const NAMED: &str = "its records must stay for the 2d of minAge";
+    let kept = |records, read| {
+        with_ages(TopicSurvey {
+            min_age_ms: Some(2 * DAY_MS),
+            ..topic("a", records, read, 30)
+        })
+    };
+    assert_eq!(step(kept(20, 20)).unwrap_err(), NAMED);
+    let without_readers = TopicSurvey {
+        readers: Vec::new(),
+        ..kept(20, 0)
+    };
+    assert_eq!(step(without_readers).unwrap_err(), NAMED);
+    let at_its_floor = TopicSurvey {
+        trim_older_than_ms: Some(2 * DAY_MS),
+        ..with_blocked(kept(20, 20), SEGMENT_MS, 1)
+    };
+    assert_eq!(step(at_its_floor).unwrap_err(), NAMED);
+
+    assert_eq!(step(kept(100, 100)).unwrap(), ["trim.olderThan=2d"]);
+    assert!(step(kept(100, 0)).unwrap_err().ends_with("has most to read"));
+    let mut survey = diagnosed(vec![kept(100, 100)]);
+    survey.diagnose(Some(7 * DAY_MS));
+    assert_eq!(
+        survey.topics[0].diagnosis.as_ref().unwrap().no_step.as_deref(),
+        Some("no whole segment is known to be read and old enough")
+    );
 }
