@@ -639,7 +639,14 @@ impl Inspection<'_> {
     /// larger size limit saves no record, and could not be reached.
     fn or_raise(&self, reader: &ReaderSurvey) -> String {
         if !self.is_full {
-            return format!(" or raise {}", self.raise_advice_for(reader));
+            let limits = self
+                .tightest_for(reader)
+                .and_then(|one| self.topic.limits_on(one));
+            return match limits.is_some_and(|limits| limits.threatening(reader) == RetentionLimits::default())
+            {
+                true => String::new(),
+                false => format!(" or raise {}", self.raise_advice_for(reader)),
+            };
         }
         let expiring = reader.positions.iter().find_map(|position| {
             let partition = self.topic.partition(position.partition)?;

@@ -2,6 +2,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::advice::round_retention_ms;
+use super::findings::ABANDONED_AFTER_MS;
 use super::{PositionSurvey, ReaderSurvey, least};
 use crate::min_age::MinAgeCut;
 use crate::retention::DEFAULT_OUTAGE_MS;
@@ -60,6 +61,23 @@ impl RetentionLimits {
         }
     }
 
+    /// Those that may take a record of `reader` during an outage, which for a stopped one lasts until its offsets expire.
+    /// To raise another would not help it, whatever it has lost before.
+    #[must_use]
+    pub(super) fn threatening(self, reader: &ReaderSurvey) -> Self {
+        let away_ms = match reader.live {
+            Some(false) => ABANDONED_AFTER_MS,
+            _ => DEFAULT_OUTAGE_MS,
+        };
+        let unread = reader.positions.iter().filter(|one| one.unread > 0);
+        let ages = unread.map(|one| one.expiring_age_ms().unwrap_or(i64::MAX));
+        let needed_ms = ages.fold(0, i64::max).saturating_add(away_ms);
+        Self {
+            age_ms: self.age_ms.filter(|limit_ms| *limit_ms <= needed_ms),
+            ..self
+        }
+    }
+
     /// What to raise them to, so that `reader` survives an outage. Its next record may be older than the limit, until
     /// a pass deletes it.
     pub fn raise_advice_for(self, reader: &ReaderSurvey) -> String {
@@ -67,7 +85,10 @@ impl RetentionLimits {
             .positions
             .iter()
             .filter_map(PositionSurvey::expiring_age_ms);
-        let age_ms = self.age_ms.map(|limit_ms| ages.fold(limit_ms, i64::max));
+        let age_ms = self
+            .threatening(reader)
+            .age_ms
+            .map(|limit_ms| ages.fold(limit_ms, i64::max));
         Self { age_ms, ..self }.raise_advice()
     }
 

@@ -450,3 +450,20 @@ fn a_proposed_trim_requires_no_group_that_is_gone() {
     let lines = advice.manifest(&topic(vec![group("billing", 100, 0), gone]), None);
     assert_eq!(lines[2..], ["readers:", "  required:", "  - 'billing'"]);
 }
+
+#[test]
+fn after_a_loss_only_a_limit_that_is_near_the_reader_is_to_be_raised() {
+    let step = |live, behind_ms, size_bytes| {
+        let mut reader = group("a", 90, behind_ms);
+        (reader.live, reader.positions[0].lost) = (Some(live), 400);
+        let mut topic = topic(vec![reader]);
+        topic.limits.as_mut().unwrap().size_bytes = size_bytes;
+        survey(topic).findings("")[0].next_step.to_string()
+    };
+    assert_eq!(step(true, 12 * HOUR, None), "let it catch up");
+    assert!(!step(false, 12 * HOUR, None).contains("raise"));
+    assert!(step(true, 12 * HOUR, Some(1 << 20)).ends_with("or raise retention.bytes to 2097152"));
+
+    assert!(step(true, 29 * DAY, None).ends_with("(33d)"));
+    assert!(step(false, 25 * DAY, None).contains("(33d)"));
+}
