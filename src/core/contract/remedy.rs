@@ -21,7 +21,9 @@ sentences! {
         "{count} readers are gone and still count, and `tidemark readers` without --kafka shows them; list those that \
          will not return under spec.readers.ignored, which takes patterns with *"
     );
-    RemoveIgnoredEntry => "Ignoring ends a gone position for good, so the entry can go after the event Released";
+    RemoveIgnoredEntry =>
+        "Tidemark forgets a gone reader that the topic's resource ignores, so you can remove that entry once the change \
+         is applied";
     CorrectName { list: &'static str, name: String, nearest: String } => format!(
         "The {list} name {} matches no reader; the nearest name is {}",
         text::name(&name),
@@ -36,7 +38,7 @@ sentences! {
         text::name(&name)
     );
     AllowWithoutReaders => "If you know that nothing needs these records, say so with spec.readers.whenNone: Allow";
-    IgnoreLastReader => "No other lasting reader is known, so ignoring also needs spec.readers.whenNone: Allow";
+    IgnoreLastReader => "Ignoring leaves no regular reader to check against, so it also needs spec.readers.whenNone: Allow";
 
     // Readers that do not advance.
     RunStoppedReader { lowest_safe: Vec<SafeLimit> } => format!(

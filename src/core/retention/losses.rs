@@ -52,6 +52,11 @@ impl AtRisk {
         self.unread
     }
 
+    /// Whether it is a group whose offset on this partition has yet to expire.
+    pub fn can_expire(&self) -> bool {
+        self.kind == ReaderKind::Group && self.gone.is_none() && !self.is_expired
+    }
+
     /// How many of them go for certain, where the new log start is known by its bounds only.
     pub(crate) fn records_at_least(&self) -> Option<i64> {
         let certain = self.certain_to?.saturating_sub(self.lost.start);

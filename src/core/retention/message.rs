@@ -41,7 +41,7 @@ impl fmt::Display for LastSeen {
         formatter.write_str("gone, last seen ")?;
         match jiff::Timestamp::from_second(self.0 / 1_000) {
             Ok(time) if self.0 >= 0 => write!(formatter, "{time}"),
-            _ => formatter.write_str("before Tidemark restarted"),
+            _ => formatter.write_str("at an unknown time"),
         }
     }
 }

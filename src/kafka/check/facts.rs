@@ -313,7 +313,7 @@ impl ObservedChange<'_> {
     /// cluster does not say when a group has stopped.
     fn expiry_warning(&self, impact: &Impact) -> Option<Warning> {
         let group = impact.at_risk.iter().find(|reader| {
-            reader.kind == ReaderKind::Group
+            reader.can_expire()
                 && Role::named(reader.kind, &reader.name, self.policy) == Role::Counted
                 && !self.state.groups.is_subscribed(&reader.name, self.topic)
         })?;

@@ -54,6 +54,8 @@ pub(super) fn for_verbose(one: &Planned, layout: Layout) -> Vec<String> {
         // A command leaves neither a pending change nor a trim.
         let lasting = verdict.warnings_of(&[WarningKind::OffsetsExpire, WarningKind::UnboundedTrim]);
         sentences.extend(lasting.map(|warning| format!("Warning: {warning}")));
+        // Nor does it store whom it ignores.
+        sentences.extend(verdict.next_steps_of(&[RemedyKind::RemoveIgnoredEntry]).cloned());
         // It is the last resort, where the verdict names other remedies.
         let steps = verdict.next_steps_of(&[RemedyKind::AcceptLossInFile]);
         sentences.extend(steps.filter(|_| one.next_step().is_some()).cloned());

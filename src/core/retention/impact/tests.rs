@@ -301,3 +301,22 @@ fn deleting_records_and_topics_is_checked_by_where_the_log_would_start() {
     assert_eq!(at(999, Proposed::DeleteTopic), Some((1000, 1)));
     assert_eq!(at(1000, Proposed::DeleteTopic), None);
 }
+
+#[test]
+fn a_gone_group_has_no_offset_to_expire_and_is_dated_only_if_the_time_is_known() {
+    let at_risk = |state, updated_ms| {
+        let mut reader = Reader::group("nightly", [state]);
+        reader.positions[0].updated_ms = updated_ms;
+        let (projections, policy) = ([projection(0, lowering())], ReadersPolicy::default());
+        super::check_readers(&projections, &[reader], &policy, &mut all_data)
+            .at_risk
+            .remove(0)
+    };
+    let undated = at_risk(PositionState::Gone(250), -1);
+    assert_eq!(undated.detail().unwrap(), "gone, last seen at an unknown time");
+    assert_eq!(
+        at_risk(PositionState::Gone(250), DAY).detail().unwrap(),
+        "gone, last seen 1970-01-02T00:00:00Z"
+    );
+    assert!(!undated.can_expire() && at_risk(PositionState::At(250), -1).can_expire());
+}
