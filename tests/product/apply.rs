@@ -129,7 +129,12 @@ fn a_change_needs_consent_and_every_topic_and_can_be_taken_back() {
         restore.contains("--set max.message.bytes=default --set retention.ms=30d"),
         "{restore}"
     );
-    scene.run(restore, 0, "is in force and verified");
+    assert!(printed.contains("Deleted records do not come back"), "{printed}");
+    let raised = scene.run(restore, 0, "is in force and verified");
+    assert!(
+        raised.contains("To restore the former") && !raised.contains("do not come back"),
+        "{raised}"
+    );
     assert_eq!(scene.stored("shop.carts"), before);
     scene.run(restore, 0, "There is nothing to apply");
 
@@ -495,4 +500,55 @@ fn an_engine_stores_a_whole_manifest_without_an_owner() {
         "declared by the Topic default/managed",
     );
     assert_eq!(scene.stored("managed"), before);
+}
+
+#[test]
+fn manifests_that_are_invalid_or_removed_are_not_said_to_change_anything() {
+    let scene = Scene::new(&[("orders", 250), ("visits", 1_000)]);
+    scene.shell.run("mkdir old new");
+    let declare = |folder: &str, topic: &str, spec: &str| {
+        let manifest = format!(
+            "{{apiVersion: tidemark.dev/v1alpha1, kind: Topic, metadata: {{name: {topic}}}, spec: {spec}}}"
+        );
+        std::fs::write(scene.shell.join(&format!("{folder}/{topic}.yaml")), manifest).unwrap();
+    };
+    let apply = "tidemark apply ENGINE -f new --yes";
+    declare("new", "refunds", "{config: {retention.ms: 1.5d}}");
+    scene.run(apply, 1, "Nothing was applied");
+    declare("new", "quotes", "{}");
+    scene.run(apply, 1, "Nothing was applied");
+    declare("new", "refunds", "{}");
+    let printed = scene.run(apply, 0, "quotes: the topic is created");
+    assert!(!printed.contains("Nothing was applied"), "{printed}");
+
+    // Only the deletion of `orders` would be blocked.
+    scene.shell.run("cp new/* old");
+    for (topic, code) in [("visits", 0), ("orders", 2)] {
+        let owned = json!({
+            "owner": {"uid": topic, "namespace": "default", "name": topic},
+            "config": {"retention.ms": (30 * DAY_MS).to_string()},
+        });
+        let path = format!("/v1/topics/{topic}");
+        scene
+            .engine
+            .http("PUT", &path, Some(&owned.to_string()))
+            .json(200);
+        declare("old", topic, "{deletionPolicy: Delete}");
+        scene.run(
+            "tidemark plan ENGINE -f new --base old",
+            code,
+            "deletes the topic",
+        );
+        let printed = scene.run(
+            &format!("{apply} --base old"),
+            code,
+            "This command deletes no topic",
+        );
+        println!("{printed}");
+        assert!(
+            !printed.contains("deletes the topic") && !printed.contains("1 deletion"),
+            "{printed}"
+        );
+        assert_eq!(scene.days(topic), 30);
+    }
 }

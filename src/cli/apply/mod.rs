@@ -7,7 +7,8 @@ use std::io::{BufRead as _, IsTerminal as _, Write as _};
 
 use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
-use tidemark_core::contract::{Outcome, Verdict};
+use tidemark_core::contract::{Outcome, SettingChange, Verdict};
+use tidemark_core::keys::effects::{effect, keeps_as_long};
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text::plural;
 use tidemark_kafka::manage::once::{ChangeEnd, OneChange, RetriedRollbacks, TrimEnd};
@@ -28,7 +29,7 @@ use crate::flags::shared::runtime;
 use crate::output::{Tip, note};
 use crate::plan::{
     Addition, AppliedManifests, GivenReaders, ManifestFlags, Output, PlanOutput, PlannedSettings, Planner,
-    SettingsFlags, SettingsPlanner, TopicSelector, print,
+    SettingsFlags, SettingsPlanner, TRIM_KEY, TopicSelector, print,
 };
 
 mod engine;
@@ -36,6 +37,8 @@ mod kafka;
 mod managed;
 mod progress;
 mod render;
+
+const NOTHING_APPLIED: &str = "Nothing was applied.";
 
 const USAGE: &str = "\
 tidemark apply [OPTIONS] --file <FILE>...
@@ -221,6 +224,15 @@ impl Candidate {
             && (verdict.verdict != Outcome::Refused || verdict.applies_the_rest())
     }
 
+    /// Whether records may go sooner by its plan.
+    fn may_delete(&self) -> bool {
+        let deletes_sooner = |SettingChange { key, from, to, .. }: &SettingChange| match effect(key) {
+            Some(_) => !keeps_as_long(key, Some(from), Some(to)),
+            None => key == TRIM_KEY && self.plan.desired.trim.is_some(),
+        };
+        self.trims() || self.verdict().changes.iter().any(deletes_sooner)
+    }
+
     /// Whether its plan has a trim that deletes something.
     fn trims(&self) -> bool {
         self.plan.is_trim_asked && self.verdict().trims_records()
@@ -252,7 +264,7 @@ impl ApplyCommand {
         let readers = GivenReaders::read(&self.readers, &self.rules)?;
         let manifests = self.read_manifests(backend, &readers)?;
         if let Some(invalid) = manifests.as_ref().filter(|manifests| manifests.has_only_errors()) {
-            return print(&invalid.output(), &self.output, self.strict, self.verbose);
+            return self.print_plan(&invalid.output());
         }
         let asking = Asking {
             settings: &self.settings,
@@ -319,7 +331,7 @@ impl ApplyCommand {
             ..beside_verdicts
         };
         asking.readers.note_unmatched_groups(&plan.planned);
-        let mut status = print(&plan, &self.output, self.strict, self.verbose)?;
+        let mut status = self.print_plan(&plan)?;
         let hindered = due
             .iter()
             .filter(|one| !one.is_blocked() && one.is_trim_hindered());
@@ -379,13 +391,19 @@ impl ApplyCommand {
         })
     }
 
+    /// The verdicts on valid manifests are printed before an error, and could be taken for changes that were made.
+    fn print_plan(&self, plan: &PlanOutput) -> anyhow::Result<ExitStatus> {
+        print(plan, &self.output, self.strict, self.verbose)
+            .inspect_err(|_| Narrator::new(&self.output, self.verbose).paragraph(NOTHING_APPLIED))
+    }
+
     /// Whether nothing is applied after a plan with this status, of which `due` could be. It says why.
     fn gives_up(&self, status: ExitStatus, due: &[Candidate], narrator: &Narrator) -> bool {
         let words = match (status, due.len()) {
             (ExitStatus::Done, 0) => "There is nothing to apply.".to_owned(),
-            (_, 0) => "Nothing was applied.".to_owned(),
+            (_, 0) => NOTHING_APPLIED.to_owned(),
             (ExitStatus::WouldBeRefused, others) if !self.skip_blocked => format!(
-                "Nothing was applied. --skip-blocked applies the rest: {}.",
+                "{NOTHING_APPLIED} --skip-blocked applies the rest: {}.",
                 plural(others, "topic")
             ),
             _ => return false,

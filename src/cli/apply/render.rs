@@ -75,7 +75,10 @@ impl Narrator {
         if commands.is_empty() {
             return Ok(());
         }
-        let heading = "Deleted records do not come back. To restore the former settings:";
+        let heading = match due.iter().any(Candidate::may_delete) {
+            true => "Deleted records do not come back. To restore the former settings:",
+            false => "To restore the former settings:",
+        };
         // A command has to stay on one line to be copied.
         let lines: String = commands
             .iter()

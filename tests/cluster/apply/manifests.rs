@@ -136,7 +136,17 @@ fn deletes_no_topic(scene: &Scene) {
         "{partitions: 3, deletionPolicy: Delete, readers: {whenNone: Allow}}",
     );
     scene.shell.run("cp topics/* applied; rm topics/refunds.yaml");
-    scene.apply_as_planned("--base applied", 0, "deletes no topic. Left as they are: refunds");
+    let flags = format!("{KAFKA} -f topics --base applied");
+    scene.run(&format!("tidemark plan {flags}"), 0, "deletes the topic");
+    let printed = scene.run(
+        &format!("tidemark apply {flags} --yes"),
+        0,
+        "deletes no topic. Left as they are: refunds",
+    );
+    assert!(
+        !printed.contains("deletes the topic") && !printed.contains("1 deletion"),
+        "{printed}"
+    );
     assert_eq!(scene.partitions("refunds"), Some(3));
 }
 

@@ -1,9 +1,9 @@
 //! The plan of manifests for `tidemark apply`: the verdicts of `tidemark plan`, each with what is to be written.
 use std::collections::{BTreeMap, BTreeSet};
 
-use anyhow::{bail, ensure};
+use anyhow::{Context as _, bail, ensure};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use tidemark_core::contract::{DesiredTopic, OnLoss, Outcome};
+use tidemark_core::contract::{DesiredTopic, OnLoss, Outcome, Verdict};
 use tidemark_core::telemetry::text;
 use tidemark_operator::backend::kafka::manifests::ManifestVersion;
 use tidemark_operator::resource::accepted_loss::AcceptedLoss;
@@ -154,8 +154,9 @@ impl AppliedManifests {
         let mut unplanned = PlanOutput::default();
         let verdicts = flagged.evaluate(&self.0.items, &mut unplanned.errors).await?;
         // Without errors, each item has its verdict.
-        unplanned.check_errors()?;
-        let items = self.0.items.iter().map(applied).zip(verdicts);
+        unplanned.check_errors().context("nothing was applied")?;
+        let items = self.0.items.iter().zip(verdicts);
+        let items = items.map(|(item, planned)| (applied(item), without_deletion(item, planned)));
         let items = items.filter(|(declared, _)| declared.is_some() || !was_planned);
         let plans = stream::iter(items).map(async |(declared, planned)| match declared {
             Some(declared) => with_writes(planner, declared, planned, readers).await,
@@ -171,6 +172,24 @@ fn applied(item: &PlanItem) -> Option<&Declared> {
         PlanItem::Declared(declared) if declared.origin == Origin::Topic => Some(declared),
         _ => None,
     }
+}
+
+/// The plan of a removed Topic, whose topic this command leaves alone. One that fails still does, as in `tidemark plan`.
+fn without_deletion(item: &PlanItem, mut planned: Planned) -> Planned {
+    let is_removed = matches!(item, PlanItem::Deleted(removed) if removed.origin == Origin::Topic);
+    if !(is_removed && planned.is_deletion) {
+        return planned;
+    }
+    planned.is_deletion = false;
+    match planned.fails() {
+        true => planned.verdict.add_sentence(
+            "Its manifest is removed. This command leaves the topic, but a manager could not delete it now",
+        ),
+        false => {
+            planned.verdict = Verdict::unchanged("its manifest is removed, and the topic stays".to_owned())
+        }
+    }
+    planned
 }
 
 async fn with_writes<P: SettingsPlanner>(
