@@ -258,15 +258,16 @@ fn no_limit_is_advised_beside_a_blocked_change_of_another() {
 
 #[test]
 fn a_declared_trim_is_only_shortened() {
-    let trimmed = |older_than_ms| {
-        step(TopicSurvey {
-            trim_older_than_ms: Some(older_than_ms),
-            ..with_blocked(topic("a", 20, 20, 30), SEGMENT_MS, 1)
-        })
+    let trimmed = |older_than_ms, log_start| {
+        let mut declared = with_blocked(topic("a", 20, 20, 30), SEGMENT_MS, 1);
+        declared.trim_older_than_ms = Some(older_than_ms);
+        declared.partitions[0].offsets.as_mut().unwrap().log_start = log_start;
+        step(declared)
     };
-    assert_eq!(trimmed(DAY_MS).unwrap(), ["trim.olderThan=1h"]);
+    assert_eq!(trimmed(DAY_MS, 0).unwrap(), ["trim.olderThan=1h"]);
+    assert!(trimmed(HOUR_MS, 0).unwrap_err().contains("wait for the trim"));
     assert_eq!(
-        trimmed(HOUR_MS).unwrap_err(),
+        trimmed(HOUR_MS, 19).unwrap_err(),
         "a lower trim.olderThan frees it sooner"
     );
 }
