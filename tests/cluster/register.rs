@@ -300,6 +300,9 @@ async fn a_spent_acceptance_lifts_no_plan(site: &Site) {
 
 /// Its Topic has the same name and no `minAge`.
 async fn another_manager_has_entries_of_its_own(site: &Site) {
+    // A Topic that is paused from the start takes no topic, so the successor has yet to publish it.
+    site.declare("ledger", LEDGER);
+    site.prints("apply --topic ledger --set retention.ms=40d", 2, "(Conflict)");
     std::fs::create_dir(site.home.join("others")).unwrap();
     let spec = "{topicName: ledger, config: {retention.ms: 5d}}";
     site.write("others/ledger.yaml", "name: ledger", spec);
@@ -311,5 +314,5 @@ async fn another_manager_has_entries_of_its_own(site: &Site) {
         2,
         "has published minAge 30d for Topic default/ledger",
     );
-    assert_eq!(site.broker.retention_ms("ledger").await, Some(40 * DAY));
+    assert_eq!(site.broker.retention_ms("ledger").await, Some(45 * DAY));
 }
