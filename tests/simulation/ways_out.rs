@@ -54,7 +54,7 @@ fn several_gone_groups_are_counted_and_go_with_one_pattern() {
             "6 readers are gone",
             "`tidemark readers`",
             "takes patterns",
-            "the entry can go",
+            "you can remove that entry",
         ] {
             assert_says(simulation, words);
         }
