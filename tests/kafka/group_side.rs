@@ -412,7 +412,7 @@ impl Side {
                 for member in &described.members {
                     let partitions = |assignment: &consumer_group_describe_response::Assignment| {
                         let topics = assignment.topic_partitions.iter();
-                        join(topics.map(|topic| format!("{} {:?}", &*topic.topic_name, topic.partitions)))
+                        join(topics.map(|topic| format!("{} {:?}", *topic.topic_name, topic.partitions)))
                     };
                     write!(
                         shown,
@@ -586,7 +586,7 @@ impl Side {
                 let at = (of.committed_offset, of.committed_leader_epoch);
                 position(of.partition_index, at, of.error_code, of.metadata.as_deref())
             });
-            write!(shown, "{} [{}]", &*topic.name, join(partitions)).unwrap();
+            write!(shown, "{} [{}]", *topic.name, join(partitions)).unwrap();
         }
         Ok(shown)
     }

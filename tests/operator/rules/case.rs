@@ -61,7 +61,7 @@ impl Case {
     }
 
     pub fn config(&self, is_after: bool) -> Overrides {
-        let edits = Some(&self.scene.edits).filter(|_| is_after && self.action == Action::Alter);
+        let edits = (is_after && self.action == Action::Alter).then_some(&self.scene.edits);
         let month = json!({"retention.ms": 30 * DAY});
         let layers = [&month, &self.scene.config].into_iter().chain(edits);
         let settings = layers.flat_map(|layer| layer.as_object().unwrap());

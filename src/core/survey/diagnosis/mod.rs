@@ -161,7 +161,7 @@ pub struct Diagnosis {
     /// What frees more, at a loss.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lossy_step: Option<LossyStep>,
-    /// By partition, its part of `due_bytes` and of [`freed_bytes`](Self::freed_bytes), on its largest replica.
+    /// By partition, its part of `due_bytes` and of `freed_bytes`, on its largest replica.
     #[serde(skip)]
     pub by_partition: BTreeMap<i32, (i64, i64)>,
 }
