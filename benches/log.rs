@@ -81,22 +81,7 @@ fn batch_of(size: usize, timestamp: i64, records: usize) -> Vec<u8> {
     for _ in 0..records {
         writer.push(0, None, Some(&value), 0, &[]);
     }
-    let header = BatchHeader {
-        base_offset: 0,
-        size: 0,
-        leader_epoch: -1,
-        magic: 2,
-        crc: 0,
-        attributes: batch::attributes(Codec::None, false, false, false),
-        last_offset_delta: writer.count() - 1,
-        base_timestamp: timestamp,
-        max_timestamp: timestamp,
-        producer_id: -1,
-        producer_epoch: -1,
-        base_sequence: -1,
-        record_count: writer.count(),
-    };
-    batch::encode(&header, &writer.into_bytes())
+    writer.into_batch(timestamp)
 }
 
 fn open_log(directory: &Path, settings: &Arc<TopicSettings>, handles: &Arc<HandleCache>) -> OpenLog {

@@ -292,11 +292,7 @@ impl ConsoleCommand {
                 bail!("there is nothing to serve: choose another address with --console");
             };
             if let Some(topics) = &self.topics {
-                let target = match backend {
-                    Backend::Engine(_) => Target::Engine,
-                    Backend::Kafka(_) => Target::Kafka,
-                };
-                console = console.with_manifests(topics, target);
+                console = console.with_manifests(topics, backend.target());
             }
             if self.typed.names_backend {
                 console = console.with_plan_flags(&self.typed.words);

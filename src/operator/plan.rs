@@ -557,7 +557,7 @@ fn needs_apply(
             .partitions
             .is_some_and(|count| count != found.partition_count())
         || TopicPolicy::from(desired) != TopicPolicy::from(found)
-        || found.acceptances.open.as_deref() != found.acceptances.unspent(desired.accept_loss.as_deref())
+        || !found.acceptances.is_declared_as(desired.accept_loss.as_deref())
         || desired.access != found.access
         || desired.accepts_unenforced_access != found.accepts_unenforced_access
         || (!settings.is_empty() && !pending)

@@ -299,13 +299,9 @@ impl ApplyCommand {
                 .note_ignored_fields(&["selector", "namespace"], "with --topic");
             return Ok(None);
         }
-        let target = match backend {
-            Backend::Kafka(_) => Target::Kafka,
-            Backend::Engine(_) => Target::Engine,
-        };
         AppliedManifests::read(
             &self.manifests,
-            target,
+            backend.target(),
             self.selector.as_ref(),
             &self.namespace,
             readers,

@@ -4,6 +4,7 @@ use std::io::Write as _;
 
 use clap::Args;
 use tidemark_kafka_client::KafkaClient;
+use tidemark_operator::resource::target::Target;
 
 use super::given::GivenFlags;
 use super::kafka::KafkaConnection;
@@ -80,6 +81,14 @@ impl KafkaAddress<'_> {
 }
 
 impl Backend<'_> {
+    /// What its manifests are validated for.
+    pub(crate) fn target(&self) -> Target {
+        match self {
+            Self::Engine(_) => Target::Engine,
+            Self::Kafka(_) => Target::Kafka,
+        }
+    }
+
     /// Names it on standard error. Whether an engine or a Kafka cluster is behind a control address is not known
     /// before it answers.
     pub(crate) fn announce(&self) {

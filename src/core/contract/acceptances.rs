@@ -31,6 +31,11 @@ impl Acceptances {
         requested.filter(|text| !self.spent.iter().any(|spent| spent == text))
     }
 
+    /// Whether a request with this acceptance would leave the open one as it is.
+    pub fn is_declared_as(&self, requested: Option<&str>) -> bool {
+        self.open.as_deref() == self.unspent(requested)
+    }
+
     /// A request replaces the pending change, and its acceptance that of the change.
     pub fn declare(&mut self, requested: Option<&str>) {
         self.open = self.unspent(requested).map(str::to_owned);

@@ -11,6 +11,13 @@ use crate::reason::Reason;
 /// What no check on a Kafka cluster sees.
 pub const WITHOUT_COMMITS: &str = "readers without commits, unless readers.declared names them";
 
+impl Verdict {
+    /// Whether it rests on the readers that a Kafka cluster shows.
+    pub fn rests_on_readers(&self) -> bool {
+        self.not_checked.iter().any(|what| what == WITHOUT_COMMITS)
+    }
+}
+
 impl Decision {
     /// The answer to people and programs. A storage adds what is in force afterwards, and whether the action is pending.
     pub fn verdict(&self) -> Verdict {

@@ -221,7 +221,7 @@ impl Manager {
         self.cluster.take_verdict(topic);
         let acceptances = &record.remembered.acceptances;
         let is_guarded_alike = record.policy.readers == desired.readers
-            && acceptances.open.as_deref() == acceptances.unspent(desired.accept_loss.as_deref());
+            && acceptances.is_declared_as(desired.accept_loss.as_deref());
         let repeated = record
             .change
             .pending()

@@ -14,18 +14,18 @@ const SCAN_BYTES: i32 = 1 << 20;
 /// More aborted bytes than these count as records.
 const MAX_ABORTED_BYTES: usize = 16 << 20;
 
+fn first_batch(fetched: &[u8]) -> Option<BatchSlice<'_>> {
+    batches(fetched).map_while(Result::ok).next()
+}
+
 /// Whether the first batch is the marker of an abort.
 pub(crate) fn is_abort_marker(fetched: &[u8]) -> bool {
-    batches(fetched)
-        .map_while(Result::ok)
-        .next()
-        .is_some_and(|batch| is_abort(&batch))
+    first_batch(fetched).is_some_and(|batch| is_abort(&batch))
 }
 
 /// Whether the first batch is a marker.
 pub(crate) fn is_marker(fetched: &[u8]) -> bool {
-    let first = batches(fetched).map_while(Result::ok).next();
-    first.is_some_and(|batch| batch.header.is_control())
+    first_batch(fetched).is_some_and(|batch| batch.header.is_control())
 }
 
 pub(crate) fn is_abort(batch: &BatchSlice<'_>) -> bool {

@@ -7,7 +7,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tidemark_core::contract::{NotApplied, Outcome, Owner, ReaderKind, ReadersPolicy, TrimPolicy, Verdict};
-use tidemark_core::decision::WITHOUT_COMMITS;
 use tidemark_core::names::REGISTER_TOPIC;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{Reader, is_lasting_reader};
@@ -249,7 +248,7 @@ impl Protection<'_> {
         for way_out in ways_out {
             verdict.add_next_step(way_out);
         }
-        let rests_on_readers = verdict.not_checked.iter().any(|what| what == WITHOUT_COMMITS);
+        let rests_on_readers = verdict.rests_on_readers();
         if rests_on_readers {
             self.name_overridden(verdict);
         }

@@ -3,7 +3,6 @@ use tidemark_core::keys::{CLEANUP_POLICY, SEGMENT_BYTES, SEGMENT_MS};
 use tidemark_core::names::REGISTER_TOPIC;
 use tidemark_core::reason::Reason;
 use tidemark_kafka_client::{ClusterClient, ClusterError, send_by};
-use tidemark_log::record::batch::{BatchHeader, encode};
 use tidemark_log::record::records::RecordWriter;
 use tidemark_protocol::admin::NewTopic;
 use tidemark_protocol::error_code::ErrorCode;
@@ -88,22 +87,7 @@ fn batches_of(records: &[RegisterRecord], now_ms: i64) -> Vec<Vec<u8>> {
         writer.push(0, Some(&key), value.as_deref(), 0, &[]);
         bytes += key.len() + value.as_ref().map_or(0, Vec::len);
         if bytes >= BATCH_BYTES || index + 1 == records.len() {
-            let header = BatchHeader {
-                base_offset: 0,
-                size: 0,
-                leader_epoch: -1,
-                magic: 2,
-                crc: 0,
-                attributes: 0,
-                last_offset_delta: writer.count() - 1,
-                base_timestamp: now_ms,
-                max_timestamp: now_ms,
-                producer_id: -1,
-                producer_epoch: -1,
-                base_sequence: -1,
-                record_count: writer.count(),
-            };
-            batches.push(encode(&header, &std::mem::take(&mut writer).into_bytes()));
+            batches.push(std::mem::take(&mut writer).into_batch(now_ms));
             bytes = 0;
         }
     }

@@ -290,6 +290,26 @@ impl RecordWriter {
         self.count
     }
 
+    /// Its records as a batch without compression or a producer, all with this timestamp.
+    pub fn into_batch(self, timestamp_ms: i64) -> Vec<u8> {
+        let header = BatchHeader {
+            base_offset: 0,
+            size: 0,
+            leader_epoch: -1,
+            magic: 2,
+            crc: 0,
+            attributes: 0,
+            last_offset_delta: self.count() - 1,
+            base_timestamp: timestamp_ms,
+            max_timestamp: timestamp_ms,
+            producer_id: -1,
+            producer_epoch: -1,
+            base_sequence: -1,
+            record_count: self.count(),
+        };
+        super::batch::encode(&header, &self.into_bytes())
+    }
+
     pub fn into_bytes(self) -> Vec<u8> {
         self.bytes
     }

@@ -7,7 +7,7 @@ mod once;
 use std::fmt;
 
 use kube::ResourceExt as _;
-use tidemark_core::contract::{Audience, Outcome, ReadersPolicy, Verdict};
+use tidemark_core::contract::{Audience, Outcome, Verdict};
 use tidemark_core::keys::effects::{KeyEffect, effect};
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
@@ -62,11 +62,6 @@ impl AcceptedLoss {
             Reason::SlowReader | Reason::ReaderUnknown | Reason::NoReadersKnown | Reason::CompactedData
         );
         verdict.verdict == Outcome::Refused && is_about_loss
-    }
-
-    /// Makes `policy` accept all that an acceptance [can lift](Self::can_lift).
-    pub fn lift(policy: &mut ReadersPolicy) {
-        policy.accept_loss();
     }
 
     /// Words a verdict for a KafkaTopic, and names this acceptance if it would lift that.

@@ -315,22 +315,7 @@ fn use_partition(directory: &Path, clean: bool, recovery_point: i64, log_start: 
 fn one_record() -> Vec<u8> {
     let mut records = RecordWriter::default();
     records.push(0, None, Some(b"after all that"), 0, &[]);
-    let header = BatchHeader {
-        base_offset: 0,
-        size: 0,
-        leader_epoch: -1,
-        magic: 2,
-        crc: 0,
-        attributes: 0,
-        last_offset_delta: 0,
-        base_timestamp: NOW,
-        max_timestamp: NOW,
-        producer_id: -1,
-        producer_epoch: -1,
-        base_sequence: -1,
-        record_count: 1,
-    };
-    batch::encode(&header, &records.into_bytes())
+    records.into_batch(NOW)
 }
 
 /// A state store that anyone may have written: opened, read as the engine reads it, written to and opened

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use anyhow::Context as _;
 use futures::future::{join, join_all};
 use tidemark_core::contract::{DesiredTopic, Outcome, TopicPolicy, Verdict};
-use tidemark_core::decision::WITHOUT_COMMITS;
 use tidemark_core::keys::TopicKey;
 use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules;
@@ -112,7 +111,7 @@ impl<'a, C: ClusterClient> ClusterPlanner<'a, C> {
     /// Adds to a verdict that rests on the readers of a single poll what that cannot show, and no manager publishes.
     fn with_expiry_caveat(&self, topic: &str, mut verdict: Verdict) -> Verdict {
         let is_followed = self.state.published.manager(topic).is_some();
-        if !is_followed && verdict.not_checked.iter().any(|what| what == WITHOUT_COMMITS) {
+        if !is_followed && verdict.rests_on_readers() {
             verdict.add_caveat(EXPIRED_GROUPS);
         }
         verdict

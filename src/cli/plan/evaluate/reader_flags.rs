@@ -88,7 +88,7 @@ impl<'a> GivenReaders<'a> {
         if let Some(rules) = &self.rules {
             policy = rules.policies().over(topic, policy);
             if change.is_some_and(|change| rules.accepts(topic, change)) {
-                AcceptedLoss::lift(&mut policy);
+                policy.accept_loss();
             }
         }
         self.flags.over(policy)

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use tidemark_core::contract::{
     DesiredTopic, Outcome, ProblemCode, ReadersPolicy, TopicPolicy, Verdict, WhenNone,
 };
-use tidemark_core::decision::WITHOUT_COMMITS;
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules;
 use tidemark_core::storage::StorageError;
@@ -90,7 +89,7 @@ pub async fn declared<C: ClusterClient>(
         .as_ref()
         .is_some_and(|accepted_loss| accepted_loss.is_on(now.topic))
     {
-        AcceptedLoss::lift(&mut desired.readers);
+        desired.readers.accept_loss();
     }
     let was = match earlier {
         EarlierManifest::Was(was) => Some(was),
@@ -177,9 +176,8 @@ pub async fn deleted<C: ClusterClient>(
 fn note_acceptance(state: &ClusterState, accepted_loss: &AcceptedLoss, topic: &Topic, verdict: &mut Verdict) {
     let spent = state.published.spent_acceptances(topic.topic_name());
     accepted_loss.offer_once(topic, &spent, verdict);
-    let rests_on_readers = verdict.not_checked.iter().any(|what| what == WITHOUT_COMMITS);
     let may_be_lifted = matches!(verdict.reason, Reason::LossAccepted | Reason::NoReadersKnown)
-        || (rests_on_readers && verdict.verdict != Outcome::Refused);
+        || (verdict.rests_on_readers() && verdict.verdict != Outcome::Refused);
     let is_published = state.published.manager(topic.topic_name()).is_some();
     if may_be_lifted && !is_published && accepted_loss.is_open_on(topic, &spent) {
         verdict.add_not_checked(format!(
@@ -213,7 +211,7 @@ pub async fn deleted_kafka_topic<C: ClusterClient>(
     }
     let (accepted_loss, mut desired) = (AcceptedLoss::of_deletion(), manifest.desired.clone());
     if accepted_loss.is_on(manifest.topic) {
-        AcceptedLoss::lift(&mut desired.readers);
+        desired.readers.accept_loss();
     }
     let desired = &desired;
     let readers = ManifestVersion { desired, ..manifest }.readers();
