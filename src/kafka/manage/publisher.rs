@@ -36,6 +36,9 @@ const BACKOFF: Duration = Duration::from_secs(10);
 /// How long a process that stops tries to say so.
 const RESIGN_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// By topic, its entry and the value of its record.
+type Entries = BTreeMap<Arc<str>, (TopicEntry, Vec<u8>)>;
+
 /// What is kept from round to round.
 #[derive(Debug, Default)]
 pub(super) struct PublisherState {
@@ -199,7 +202,7 @@ impl Publisher<'_> {
     }
 
     /// The entry of each managed topic that exists.
-    async fn entries(&self, writer: &RegisterWriter) -> Result<BTreeMap<Arc<str>, TopicEntry>, ClusterError> {
+    async fn entries(&self, writer: &RegisterWriter) -> Result<Entries, ClusterError> {
         let (mut entries, mut unpolled) = (BTreeMap::new(), BTreeSet::new());
         for (topic, record) in self.0.declared().all() {
             let Some(resource) = self.0.managed_by(&topic, &record) else {
@@ -231,7 +234,8 @@ impl Publisher<'_> {
                 let trim = self.0.declared().trim(&topic, &record);
                 let spec = self.0.declared().spec(&topic, &record);
                 let entry = entry_of(writer, (resource, spec), topic_id, &record, trim);
-                Some((topic, entry))
+                let value = encoded(&entry);
+                Some((topic, (entry, value)))
             });
         Ok(entries.collect())
     }
@@ -241,7 +245,7 @@ impl Publisher<'_> {
         &self,
         register: &Register,
         writer: &RegisterWriter,
-        entries: &BTreeMap<Arc<str>, TopicEntry>,
+        entries: &Entries,
         tenure: Tenure,
     ) -> Vec<RegisterRecord> {
         let now_ms = self.0.now_ms();
@@ -256,10 +260,9 @@ impl Publisher<'_> {
         } else if heartbeat_age_ms.is_none_or(|ms| ms >= HEARTBEAT_INTERVAL_MS) {
             records.push((heartbeat, serde_json::to_vec(&Heartbeat { at_ms: now_ms }).ok()));
         }
-        for (topic, entry) in entries {
-            let value = encoded(entry);
-            if published.remove(&**topic) != Some(digest(&value)) {
-                records.push((Key::entry(topic, &writer.id), Some(value)));
+        for (topic, (entry, value)) in entries {
+            if published.remove(&**topic) != Some(digest(value)) {
+                records.push((Key::entry(topic, &writer.id), Some(value.clone())));
             }
             let predecessors = self.predecessors(register, topic, entry, now_ms);
             records.extend(predecessors.into_iter().map(|key| (key, None)));
