@@ -67,7 +67,7 @@ struct Destination {
 
 impl Destination {
     /// The page that a request asks for. Only a GET can be repeated by a redirect.
-    fn of(request: &Request) -> Self {
+    fn asked_by(request: &Request) -> Self {
         let asked = request
             .uri()
             .path_and_query()
@@ -239,7 +239,7 @@ pub(super) async fn check(
     if path == SIGN_IN || path == SIGN_OUT || path.starts_with("/assets/") {
         return next.run(request).await;
     }
-    let (headers, destination) = (request.headers().clone(), Destination::of(&request));
+    let (headers, destination) = (request.headers().clone(), Destination::asked_by(&request));
     if !sessions.admits(peer.ip(), &headers) {
         return sessions.not_admitted(is_api, &headers, &destination);
     }

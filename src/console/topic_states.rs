@@ -140,7 +140,7 @@ impl TopicStates {
                 .is_some_and(|(_, name)| folder.invalid.contains(name))
         };
         let listed = not_ready.chain(removed).filter(|one| !is_invalid(&one.name));
-        // Of two entries for one Topic, the later one stays.
+        // A Topic that is both not ready and removed is listed as removed.
         let by_name: BTreeMap<_, _> = listed.map(|one| (one.name.clone(), one)).collect();
         by_name.into_values().collect()
     }

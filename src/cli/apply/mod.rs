@@ -421,7 +421,7 @@ async fn checked_again(
     };
     asking.was_planned.set(true);
     let plans = applier.plan(asking, &topics).await?.into_iter();
-    // Of two Topics that declare one topic, the first gets it.
+    // The map keeps the last plan of a topic, and the first Topic that declares it is its owner.
     let plans = plans.rev();
     let mut plans: BTreeMap<String, Candidate> = plans.map(|one| (one.topic().to_owned(), one)).collect();
     let checked = shown.into_iter().map(|mut shown| {

@@ -98,9 +98,9 @@ from_other_flags!(PlanWords);
 #[derive(Debug)]
 pub struct PlanWords {
     pub words: String,
-    /// Those of them that are about readers.
+    /// The flags among `words` that are about readers.
     pub reader_words: String,
-    /// All but those of the control API, which `run --kafka` serves itself.
+    /// All flags but those of the control API, which `run --kafka` serves itself.
     pub of_cluster: String,
     /// Whether they say where the backend is, which a variable may do instead.
     pub names_backend: bool,

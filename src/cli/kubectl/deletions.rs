@@ -22,12 +22,12 @@ const ENGINE_DEADLINE: Duration = Duration::from_secs(3);
 #[derive(Default)]
 struct Deletions {
     pending: Vec<DelayedDeletion>,
-    /// Those of them that are due and blocked.
+    /// The pending deletions that are due and blocked.
     overdue: Vec<OverdueDeletion>,
 }
 
 impl Deletions {
-    /// Adds those of a storage in namespace `home`, as far as they concern the namespace that is `asked` for.
+    /// Adds the deletions of a storage in namespace `home`, as far as they concern the namespace that is `asked` for.
     fn add(&mut self, found: Self, home: Option<String>, asked: Option<&str>) {
         let is_asked = |owner: &str| {
             asked.is_none() || asked == home.as_deref() || asked == owner.split_once('/').map(|(own, _)| own)
@@ -41,7 +41,7 @@ impl Deletions {
     }
 }
 
-/// Prints those that the view selects and the user may read. Returns whether they answer every name.
+/// Prints the deletions that the view selects and the user may read. Returns whether they answer every name.
 pub(super) async fn show(view: &StatusView, flags: &ClusterFlags) -> anyhow::Result<bool> {
     let config = flags.config().await?;
     let namespace = config.default_namespace.clone();
@@ -50,12 +50,12 @@ pub(super) async fn show(view: &StatusView, flags: &ClusterFlags) -> anyhow::Res
     let Ok(client) = Client::try_from(config) else {
         return Ok(false);
     };
-    let engine = tokio::time::timeout(ENGINE_DEADLINE, of_engine(&client, &namespace, flags));
+    let engine = tokio::time::timeout(ENGINE_DEADLINE, ask_engine(&client, &namespace, flags));
     let (clusters, engine) = tokio::join!(clusters(&client, &namespace), engine);
     let mut all = Deletions::default();
     for cluster in clusters {
         let home = cluster.namespace();
-        all.add(of_cluster(cluster), home, asked);
+        all.add(stored_in(cluster), home, asked);
     }
     if let Ok(Some((found, home))) = engine {
         all.add(found, home, asked);
@@ -78,7 +78,7 @@ async fn clusters(client: &Client, namespace: &str) -> Vec<KafkaCluster> {
     Vec::new()
 }
 
-fn of_cluster(cluster: KafkaCluster) -> Deletions {
+fn stored_in(cluster: KafkaCluster) -> Deletions {
     let status = cluster.status.unwrap_or_default();
     let pending = status
         .pending_deletions
@@ -96,8 +96,8 @@ fn of_cluster(cluster: KafkaCluster) -> Deletions {
     }
 }
 
-/// Those of the engine, with its namespace; `None` if there is none, or the user may not ask it.
-async fn of_engine(
+/// The deletions of the engine, with its namespace; `None` if there is none, or the user may not ask it.
+async fn ask_engine(
     client: &Client,
     namespace: &str,
     flags: &ClusterFlags,

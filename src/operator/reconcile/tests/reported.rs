@@ -101,9 +101,9 @@ async fn a_blocked_change_follows_its_readers_and_figures_wait_for_their_turn() 
     assert_eq!(readers(&scene), [("audit".to_owned(), Some(60))], "at once");
     let status = scene.topic.status.as_ref().expect("a status");
     let message = &status.condition("RetentionApplied").expect("a condition").message;
-    assert!(
-        message.starts_with("audit is at 60. Note: To accept"),
-        "{message}"
+    assert_eq!(
+        message,
+        r#"audit is at 60. Note: To accept the loss once, annotate the Topic with tidemark.dev/accept-loss="retention.ms=86400000""#
     );
     scene.stats_after = Duration::ZERO;
     change(&scene, "audit", 70);
