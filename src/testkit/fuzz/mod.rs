@@ -27,7 +27,6 @@ use tidemark_log::open_log::{Durability, LogStarts, OpenLog};
 use tidemark_log::partition::PartitionLog;
 use tidemark_log::producer::snapshot;
 use tidemark_log::read::request::{ByteLimit, Isolation};
-use tidemark_log::record::batch::BatchHeader;
 use tidemark_log::record::compression::Codec;
 use tidemark_log::record::fields::record_headers;
 use tidemark_log::record::records::{OpenBatch, RecordWriter};
