@@ -100,6 +100,7 @@ async fn a_plan_is_checked_against_readers() {
     recorded_plans(&shell);
     several_clusters(&shell);
     other_providers(&shell);
+    a_removed_topic_of_an_unknown_alias(&shell);
     a_file_of_readers(&shell);
     composed::all(&shell);
     real_output(&shell);
@@ -290,6 +291,47 @@ fn other_providers(shell: &Shell) {
                 "changes nothing"
             },
         );
+    }
+}
+
+/// A plan does not say which alias a removed resource had, so only the labels of its cluster can leave it out.
+fn a_removed_topic_of_an_unknown_alias(shell: &Shell) {
+    let mut plan = recorded("plan-services-composed.json");
+    let changes = plan["resource_changes"].as_array().unwrap();
+    let is_confluent = |change: &&Value| change["type"] == "confluent_kafka_topic";
+    let mut removed = changes.iter().find(is_confluent).unwrap().clone();
+    let mut kept = removed.clone();
+    removed["change"]["actions"] = json!(["delete"]);
+    removed["change"]["after"] = Value::Null;
+    kept["address"] = "confluent_kafka_topic.kept".into();
+    kept["change"]["actions"] = json!(["no-op"]);
+    kept["change"]["before"]["topic_name"] = "same".into();
+    kept["change"]["after"] = kept["change"]["before"].clone();
+    let provider = json!({"full_name": kept["provider_name"]});
+    plan["configuration"] = json!({
+        "provider_config": {"confluent.prod": provider, "confluent.test": provider},
+        "root_module": {"resources": [{"address": kept["address"], "provider_config_key": "confluent.prod"}]},
+    });
+
+    for (cluster, selector, code, text) in [
+        ("lkc-00000", "provider=confluent.prod", 2, "which is blocked"),
+        (
+            "lkc-11111",
+            "provider=confluent.prod",
+            1,
+            "has topics of 2 clusters",
+        ),
+        (
+            "lkc-11111",
+            "provider=confluent.prod,cluster=lkc-00000",
+            0,
+            "because of the selector",
+        ),
+    ] {
+        removed["change"]["before"]["kafka_cluster"][0]["id"] = cluster.into();
+        plan["resource_changes"] = json!([removed, kept]);
+        write(shell, "one.json", &plan);
+        prints(shell, &format!("-f one.json --strict -l {selector}"), code, text);
     }
 }
 

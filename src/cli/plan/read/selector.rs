@@ -53,6 +53,17 @@ impl FromStr for TopicSelector {
     }
 }
 
+fn key_of(term: &Expression) -> &str {
+    match term {
+        Expression::In(key, _)
+        | Expression::NotIn(key, _)
+        | Expression::Equal(key, _)
+        | Expression::NotEqual(key, _)
+        | Expression::Exists(key)
+        | Expression::DoesNotExist(key) => key,
+    }
+}
+
 fn address_pattern(term: &str) -> Option<(String, bool)> {
     let rest = term.strip_prefix(ADDRESS)?.trim_start();
     let mut signs = [("!=", false), ("==", true), ("=", true)].into_iter();
@@ -62,6 +73,14 @@ fn address_pattern(term: &str) -> Option<(String, bool)> {
 impl TopicSelector {
     pub fn matches(&self, labels: &BTreeMap<String, String>) -> bool {
         self.labels.matches(labels) && self.matches_address(labels.get(ADDRESS).map(String::as_str))
+    }
+
+    /// Whether it matches labels among which the value of `unknown` is missing. `None` if that value decides.
+    pub(crate) fn matches_without(&self, labels: &BTreeMap<String, String>, unknown: &str) -> Option<bool> {
+        let terms = self.labels.clone().into_iter();
+        let (open, known): (Vec<_>, Vec<_>) = terms.partition(|term| key_of(term) == unknown);
+        let may_match = known.iter().all(|term| term.matches(labels));
+        (!may_match || open.is_empty()).then_some(may_match)
     }
 
     pub(crate) fn matches_address(&self, address: Option<&str>) -> bool {

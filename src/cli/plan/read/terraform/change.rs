@@ -246,7 +246,10 @@ impl<'a> TerraformChange<'a> {
         }
         let mut labels = self.cluster()?;
         labels.insert(ADDRESS.to_owned(), self.whole_address.clone());
-        labels.extend(self.provider_label().map(|key| (PROVIDER.to_owned(), key)));
+        let Some(provider) = self.provider_label() else {
+            return selector.matches_without(&labels, PROVIDER);
+        };
+        labels.insert(PROVIDER.to_owned(), provider);
         Some(selector.matches(&labels))
     }
 
