@@ -1,43 +1,18 @@
-//! The page of `tidemark explain REASON`. The texts are our own and use a small part of Markdown.
+//! The page of `tidemark explain REASON`.
 use axum::http::StatusCode;
-use maud::{Markup, html};
+use maud::{PreEscaped, html};
+use pulldown_cmark::{Event, Parser, Tag, TagEnd};
 use tidemark_core::reason::Reason;
 
 use super::Page;
 
-/// The page of the reason with this name.
+/// The page of the reason with this name. The console does not serve the manual, so a link becomes its text.
 pub(crate) fn page(name: &str) -> Option<Page> {
     let reason = Reason::ALL.iter().find(|reason| reason.as_str() == name)?;
-    let content = html! {
-        article.card.prose {
-            @for (index, part) in reason.page().split("```").enumerate() {
-                @if index % 2 == 1 {
-                    pre { (part.split_once('\n').map_or(part, |(_language, code)| code)) }
-                } @else {
-                    @for text in part.split("\n\n").map(str::trim) { (block(text)) }
-                }
-            }
-        }
-    };
+    let without_links = Parser::new(reason.page())
+        .filter(|event| !matches!(event, Event::Start(Tag::Link { .. }) | Event::End(TagEnd::Link)));
+    let mut text = String::new();
+    pulldown_cmark::html::push_html(&mut text, without_links);
+    let content = html! { article.card.prose { (PreEscaped(text)) } };
     Some(Page::new(StatusCode::OK, name, content))
-}
-
-fn block(text: &str) -> Markup {
-    html! {
-        @match text.split_once(' ') {
-            Some(("#", title)) => h1 { (title) },
-            Some(("##", title)) => h2 { (inline(title)) },
-            Some(("*", items)) => ul { @for item in items.split("\n* ") { li { (inline(item)) } } },
-            Some(("1." | "|", _)) => p.lines { (inline(text)) },
-            _ => p { (inline(text)) },
-        }
-    }
-}
-
-fn inline(text: &str) -> Markup {
-    html! {
-        @for (index, part) in text.split('`').enumerate() {
-            @if index % 2 == 1 { code { (part) } } @else { (part) }
-        }
-    }
 }
