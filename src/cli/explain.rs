@@ -34,7 +34,7 @@ pub struct Explain {
 }
 
 impl Explain {
-    /// Prints one page, or the names of all. A pipe gets the Markdown.
+    /// Prints one page, or the names of all.
     ///
     /// # Errors
     /// When there is no such page.
@@ -46,10 +46,8 @@ impl Explain {
         let Some((_, page)) = pages().find(|(name, _)| name.eq_ignore_ascii_case(&asked)) else {
             bail!("no condition or event has the reason {asked:?}; `tidemark explain` lists all of them");
         };
-        match columns() {
-            Some(columns) => show(&terminal_page::render(&page, columns.min(WIDEST)))?,
-            None => show(&page)?,
-        };
+        let columns = columns().map_or(WIDEST, |columns| columns.min(WIDEST));
+        show(&terminal_page::render(&page, columns))?;
         Ok(ExitStatus::Done)
     }
 }

@@ -29,7 +29,7 @@ fn the_readmes_commands_work_as_written() {
         assert!(listed.contains(&format!("topic \"{topic}\"")), "{listed}");
     }
     let explained = shell.run("tidemark explain SlowReader");
-    assert!(explained.starts_with("# SlowReader\n"), "{explained}");
+    assert!(explained.starts_with("SlowReader\n"), "{explained}");
     let promises = shell.run("tidemark explain guarantee");
     assert!(promises.contains("Trim deletes a record only if"), "{promises}");
 

@@ -148,7 +148,7 @@ fn kubectl_finds_a_plugin_that_speaks_of_itself() {
         );
     }
     let page = run("kubectl-tidemark", &["explain", "SlowReader"]).run();
-    assert!(page.starts_with("# SlowReader\n"), "{page}");
+    assert!(page.starts_with("SlowReader\n"), "{page}");
     let nowhere = run("kubectl-tidemark", &["readers"]).output();
     assert_eq!(nowhere.status.code(), Some(1), "{nowhere:?}");
 

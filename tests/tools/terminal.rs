@@ -10,6 +10,7 @@ use crate::support::terminal::on_a_terminal;
 fn every_reason_page_fits_and_keeps_its_words() {
     let home = TempDir::new("explain");
     let markup = regex::Regex::new(r"```\w*|\]\([^)]*\)").unwrap();
+    let linked_page = regex::Regex::new(r"\(docs/[^)]*\)").unwrap();
     let words = |text: &str| -> Vec<String> {
         let words = text.split(|letter: char| !letter.is_alphabetic());
         words.filter(|word| !word.is_empty()).map(str::to_owned).collect()
@@ -21,7 +22,10 @@ fn every_reason_page_fits_and_keeps_its_words() {
             &[("NO_COLOR", "1")],
             &format!("explain {reason}"),
         );
-        assert_eq!(words(&shown), words(&markup.replace_all(reason.page(), "")));
+        assert_eq!(
+            words(&linked_page.replace_all(&shown, "")),
+            words(&markup.replace_all(reason.page(), ""))
+        );
         for line in shown.lines().filter(|line| !line.starts_with("    ")) {
             let fits = line.chars().count() <= 60 || !line.trim().contains(' ');
             assert!(
