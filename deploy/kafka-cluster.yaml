@@ -1,5 +1,5 @@
 # An Apache Kafka cluster that is there already, and a topic of it. Not part of an installation: copy it, and see
-# docs/how-to/kafka-clusters.md. The Secrets are in the same namespace; those that Strimzi makes for a Kafka and a KafkaUser fit as they are.
+# docs/how-to/kubernetes.md. The Secrets are in the same namespace; those that Strimzi makes for a Kafka and a KafkaUser fit as they are.
 apiVersion: tidemark.dev/v1alpha1
 kind: KafkaCluster
 metadata:

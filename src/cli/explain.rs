@@ -17,7 +17,7 @@ const GUARANTEE: &str = concat!(
     "\n",
     include_str!("../../docs/explanation/deletion.md"),
     "\n",
-    include_str!("../../docs/reference/races.md")
+    include_str!("../../docs/reference/limits.md")
 );
 /// A section for each event, whose heading has its names.
 const EVENTS: &str = include_str!("../../docs/reference/events.md");

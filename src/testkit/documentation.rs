@@ -8,6 +8,8 @@ use super::peers::source;
 pub struct Block {
     /// Path of the page in the source tree.
     pub page: String,
+    /// The anchor of the last heading of the second level above the block, or nothing.
+    pub section: String,
     /// Line of the opening fence, from 1.
     pub line: usize,
     /// What follows the opening fence: the language, then what the tests need to know.
@@ -43,6 +45,7 @@ pub fn pages() -> Vec<(String, String)> {
 /// The blocks of a page. A fence may be indented, as in a list; its block is given without the indent.
 pub fn blocks_of(page: &str, text: &str) -> Vec<Block> {
     let mut blocks = Vec::new();
+    let mut section = String::new();
     let mut open: Option<(usize, Block)> = None;
     for (number, line) in text.lines().enumerate() {
         let indent = line.len() - line.trim_start().len();
@@ -51,6 +54,7 @@ pub fn blocks_of(page: &str, text: &str) -> Vec<Block> {
                 let (page, info) = (page.to_owned(), info.trim().to_owned());
                 let block = Block {
                     page,
+                    section: section.clone(),
                     line: number + 1,
                     info,
                     text: String::new(),
@@ -62,7 +66,11 @@ pub fn blocks_of(page: &str, text: &str) -> Vec<Block> {
                 block.text.push_str(line.get(*indent..).unwrap_or_default());
                 block.text.push('\n');
             }
-            (None, None) => {}
+            (None, None) => {
+                if let Some(heading) = line.strip_prefix("## ") {
+                    section = heading.to_lowercase().replace(' ', "-");
+                }
+            }
         }
     }
     assert!(open.is_none(), "{page}: a fence is not closed");
@@ -109,15 +117,17 @@ pub fn script(text: &str) -> String {
     found.remove(0).text
 }
 
-/// All shell blocks of a page below `docs`. A block that is added fails the test until it is run.
+/// All shell blocks of a page, or of `PAGE#SECTION`, by its path from `docs`. A block that is added fails the test
+/// until it is run.
 #[track_caller]
-pub fn steps<const COUNT: usize>(page: &str) -> [String; COUNT] {
-    let page = format!("docs/{page}");
-    let own = blocks()
+pub fn steps<const COUNT: usize>(link: &str) -> [String; COUNT] {
+    let (page, section) = link.split_once('#').unwrap_or((link, ""));
+    let text = std::fs::read_to_string(source("docs").join(page)).expect(link);
+    let own = blocks_of(page, &text)
         .into_iter()
-        .filter(|block| block.info == "sh" && block.page == page);
+        .filter(|block| block.info == "sh" && (section.is_empty() || block.section == section));
     let steps: Vec<String> = own.map(|block| block.text).collect();
     steps
         .try_into()
-        .unwrap_or_else(|steps| panic!("{page} has not {COUNT} shell blocks: {steps:#?}"))
+        .unwrap_or_else(|steps| panic!("{link} has not {COUNT} shell blocks: {steps:#?}"))
 }

@@ -148,7 +148,7 @@ fn one_guarded_change_and_the_way_from_a_full_disk() {
         shell: Shell::new("apply").replacing("localhost:9092", kafka.bootstrap()),
         kafka,
     };
-    let [change, trim, directory] = steps("how-to/apply.md");
+    let [change, trim, directory, default] = steps("how-to/apply.md");
     change_settings(&scene, change.trim());
     free_the_disk(&scene, &volume);
 
@@ -160,6 +160,10 @@ fn one_guarded_change_and_the_way_from_a_full_disk() {
     on_other_brokers(&scene);
     without_permissions(&scene);
     manifests::are_left_to_their_manager(&scene);
+
+    scene.fill("inheriting", &[("segment.ms", DAY)], 10 * DAY, 100);
+    scene.commit("inheriting", 300);
+    scene.run(&default, 2, "inheriting");
 }
 
 fn on_other_brokers(scene: &Scene) {

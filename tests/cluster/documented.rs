@@ -26,7 +26,7 @@ fn the_commands_for_a_broker_and_its_directory_work() {
     kafka.stop();
 
     let shell = Shell::new("directory").replacing("/var/lib/kafka/data", kafka.logs().to_str().unwrap());
-    let [inspect, serve, read, declare] = steps("tutorials/kafka-directory.md");
+    let [inspect, serve, read, declare] = steps("how-to/engine.md#start-from-a-kafka-directory");
     shell.run(&inspect);
     let _engine = shell.serve_engine(&serve);
     assert!(shell.run(&read).ends_with("offset 39\n"));

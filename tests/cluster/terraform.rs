@@ -449,7 +449,7 @@ fn real_output(shell: &Shell) {
     );
     shell.run("tofu init && tofu apply -auto-approve");
     write(shell, "main.tf", root("86400000", 1, ""));
-    let [how_to] = steps("how-to/terraform.md");
+    let [how_to] = steps("how-to/pull-requests.md#terraform-and-opentofu");
     until_printed(
         &shell.start(&how_to),
         0,

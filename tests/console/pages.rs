@@ -49,7 +49,11 @@ const PAGES: &[(&str, u16, &[&str])] = &[
     ("/readers?page=18446744073709551615", 200, &["Previous"]),
     ("/events?topic=orders", 200, &["TopicCreated"]),
     ("/events?topic={}", 200, &["No events"]),
-    ("/reasons/SlowReader", 200, &["<h2>What to do</h2>"]),
+    (
+        "/reasons/SlowReader",
+        200,
+        &["<h2>What to do</h2>", "Kafka cluster, restore its offsets before"],
+    ),
     ("/assets/console.js", 200, &[]),
     ("/assets/console.css", 200, &[]),
     ("/assets/none", 404, &[]),

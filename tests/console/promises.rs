@@ -4,7 +4,6 @@ use tidemark_protocol::client::ClientRecord;
 
 use crate::chromium::Browser;
 use crate::scene::{DAY_MS, Scene};
-use crate::support::peers;
 use crate::support::process::Start;
 use crate::support::wait::{TIMEOUT, until};
 
@@ -56,10 +55,6 @@ fn floor_ceiling_and_what_is_kept_are_seen_live() {
         ".live",
     ] {
         browser.on("find", found);
-    }
-    // The picture of the page on trim: TIDEMARK_TRIM_PICTURE=docs/how-to/trim.png tests/run console
-    if let Ok(file) = std::env::var("TIDEMARK_TRIM_PICTURE") {
-        browser.ask(json!({"command": "picture", "file": peers::source(&file), "on": "#promises"}));
     }
     browser.is_accessible();
 

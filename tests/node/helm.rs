@@ -60,8 +60,8 @@ fn a_release_is_installed_upgraded_rolled_back_and_uninstalled() {
     node.shell(&script("helm rollback"));
     runs(node, THIS);
 
-    let [expose, list] =
-        steps("how-to/outside-clients.md").map(|step| step.replace("kafka.example.org", NODE));
+    let [expose, list] = steps("how-to/engine-on-kubernetes.md#clients-outside-kubernetes")
+        .map(|step| step.replace("kafka.example.org", NODE));
     let outside = format!("{NODE}:30092");
     let console = script("create secret generic tidemark-console");
     let (create_token, forward) = console.split_once('\n').expect("two commands");

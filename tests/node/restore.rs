@@ -51,7 +51,7 @@ fn a_backup_is_restored_beside_its_original_and_teams_leave() {
     let ids = topic_ids(node);
 
     // Commands run in the checkout, so the files go elsewhere.
-    let [_, _, _, back_up, restore] = steps("how-to/back-up.md").map(|step| {
+    let [back_up, restore] = steps("how-to/engine-on-kubernetes.md#back-up-and-restore").map(|step| {
         step.replace("backup.tar.gz", "$HOME/backup.tar.gz")
             .replace("values.yaml", "$HOME/values.yaml")
     });

@@ -116,7 +116,7 @@ fn assert_fails(command: &Start, expected: &str) {
 fn example(language: &str) -> String {
     let mut blocks = blocks()
         .into_iter()
-        .filter(|block| block.page.ends_with("secure-installation.md"));
+        .filter(|block| block.page.ends_with("/secure.md"));
     blocks.find(|block| block.info == language).expect(language).text
 }
 

@@ -1,4 +1,4 @@
-//! The upgrade from the manifests of the release `1beea8c`, by the commands of the page on upgrades.
+//! The upgrade from the manifests of the release `1beea8c`, by the commands of the changelog.
 use serde_json::Value;
 
 use crate::running::{apply, kubectl, topic};
@@ -21,8 +21,7 @@ fn clients_reach_the_pod(kube: &KubeApi) -> bool {
 
 #[test]
 fn the_page_replaces_the_statefulset_and_keeps_claim_and_topics() {
-    // `strimzi/rollback.rs` and `previous_manifests.rs` run the first five.
-    let [_, _, _, _, _, detect, upgrade, _needs_a_node] = steps("how-to/upgrade.md");
+    let [detect, upgrade, _needs_a_node] = steps("CHANGELOG.md#earlier-releases");
     let kube = KubeApi::start();
     kube.shell(
         "kubectl apply -k crds -o name && kubectl wait --for=condition=Established --timeout=300s crd --all",

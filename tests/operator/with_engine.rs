@@ -173,11 +173,11 @@ pub fn a_slow_reader_holds_a_lowering_back_until_it_has_read_on(kube: &KubeApi) 
     operator.stop();
 }
 
-/// Follows the page of `SlowReader` for the Topic `orders`: a pipeline learns the verdict without waiting to a
+/// Follows the page on GitOps for the Topic `orders`: a pipeline learns the verdict without waiting to a
 /// timeout.
 pub fn passes_in_a_pipeline(kube: &KubeApi) -> bool {
     let topic = topic(kube, "orders");
-    let page = std::fs::read_to_string(crate::support::peers::source("docs/reasons/SlowReader.md"));
+    let page = std::fs::read_to_string(crate::support::peers::source("docs/how-to/gitops.md"));
     let page = page.unwrap();
     let wait = |condition: &str, timeout: &str| {
         let line = format!("kubectl wait topics.tidemark.dev/NAME --for={condition} {timeout}");

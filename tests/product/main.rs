@@ -16,6 +16,7 @@ mod help;
 mod hostile_names;
 mod import;
 mod manners;
+mod manual;
 mod names;
 mod plan_against_apply;
 mod plan_at_rest;

@@ -5,11 +5,12 @@ use crate::support::peers::source;
 use crate::support::{documentation, readme};
 
 /// Pages outside the book.
-const OTHER_PAGES: [&str; 6] = [
+const OTHER_PAGES: [&str; 7] = [
     ".github/CONTRIBUTING.md",
     "benches/README.md",
     "deploy/README.md",
     "fuzz/README.md",
+    "src/README.md",
     "src/kafka/check/README.md",
     "tests/log/README.md",
 ];

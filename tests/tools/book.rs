@@ -17,6 +17,14 @@ fn the_book_has_every_page_and_no_broken_link() {
         let Some(page) = page.strip_prefix("docs/") else {
             continue;
         };
+        if let Some(reason) = page.strip_prefix("reasons/") {
+            let anchor = format!("id=\"{}\"", reason.replace(".md", "").to_lowercase());
+            assert!(
+                shell.read("book/reference/reasons.html").contains(&anchor),
+                "{page}"
+            );
+            continue;
+        }
         let built = format!("book/{}", page.replace("README", "index").replace(".md", ".html"));
         assert!(shell.join(&built).exists(), "{page} is not in SUMMARY.md");
         assert!(
@@ -29,7 +37,7 @@ fn the_book_has_every_page_and_no_broken_link() {
     // As pages of the repository, and as a book.
     let check = "lychee --offline --include-fragments --no-progress --root-dir \"$PWD/book\"";
     shell.run(&format!(
-        "{check} 'SOURCE'/{{.,benches,deploy,fuzz,tests}}/README.md 'SOURCE/.github/*.md' 'SOURCE/docs/**/*.md' \
+        "{check} 'SOURCE'/{{.,benches,deploy,fuzz,src,src/kafka/check,tests}}/README.md 'SOURCE/.github/*.md' 'SOURCE/docs/**/*.md' \
          'book/**/*.html'"
     ));
     let broken = format!("echo '[a](book/index.html#nowhere)' > broken.md; {check} broken.md");

@@ -11,7 +11,7 @@ use tidemark_operator::backend::engine::ControlClient;
 use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::certificates::Certificates;
-use crate::support::documentation::script;
+use crate::support::documentation::{overlay, script};
 use crate::support::ports::free_port;
 use crate::support::process::Start;
 use crate::support::shell::{Shell, ends_with};
@@ -95,6 +95,22 @@ fn jobs(shell: &Shell) -> [Start; 2] {
         ),
     ]
     .map(|(variables, script)| shell.start(&format!("{GH}\n{both} {variables}\n{script}")))
+}
+
+#[test]
+fn the_workflow_of_the_manual_gives_the_action_its_inputs() {
+    let shell = Shell::new("workflow").with_programs(&peers::folder("actionlint"));
+    let workflow = overlay("topics.yaml");
+    shell.run("git init -q; mkdir -p deploy .github/workflows");
+    shell.run(&format!(
+        "cp -r '{}' deploy",
+        peers::source("deploy/ci").display()
+    ));
+    let path = shell.join(".github/workflows/topics.yaml");
+    std::fs::write(&path, &workflow).unwrap();
+    shell.run("actionlint");
+    std::fs::write(&path, workflow.replace("kafka:", "brokers:")).unwrap();
+    ends_with(&shell.start("actionlint"), 1, "brokers").unwrap();
 }
 
 #[test]

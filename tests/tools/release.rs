@@ -37,7 +37,8 @@ fn a_release_is_complete_and_signed() {
         );
     std::os::unix::fs::symlink(peers::source("deploy"), shell.join("deploy")).unwrap();
     shell.run(BINARIES);
-    let [verify, install, build] = steps("how-to/release.md");
+    let [verify, install] = steps("how-to/install.md#from-a-release");
+    let [build] = steps("../.github/CONTRIBUTING.md#publish-a-release");
     shell
         .start(&build)
         .env("COSIGN_PASSWORD", "")
@@ -129,7 +130,7 @@ fn the_workflow_publishes_it(shell: &Shell) {
             .collect::<Vec<_>>(),
         ["Only in published: cosign.pub", "Only in dist: oci"]
     );
-    let [verify, _, _] = steps("how-to/release.md");
+    let [verify, _] = steps("how-to/install.md#from-a-release");
     shell.run(&verify.replace("dist", "published"));
 }
 

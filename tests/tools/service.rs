@@ -41,7 +41,7 @@ fn the_units_are_valid_and_follow_a_commit() {
     }
     std::os::unix::fs::symlink(peers::source("deploy"), shell.join("deploy")).unwrap();
     shell.run(&format!("name=orders{COMMIT}"));
-    let [install, look] = steps("how-to/service.md");
+    let [install, look] = steps("how-to/install.md#run-it-as-a-service");
     shell.run(&format!("{AS_ROOT}\n{install}"));
 
     // It only warns of a key that it does not know, and fails on a program that is not there.

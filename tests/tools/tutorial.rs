@@ -9,8 +9,7 @@ use crate::support::volume::Volume;
 fn the_first_blocked_change_and_its_backup() {
     let shell = Shell::new("tutorial");
     let [start, status, lag, plan, lower, catch_up, events] = steps("tutorials/first-blocked-change.md");
-    // The tier node runs the last two.
-    let [back_up, restore, start_restored, _, _] = steps("how-to/back-up.md");
+    let [back_up, restore, start_restored] = steps("how-to/engine.md#back-up-and-restore");
     std::fs::remove_dir(shell.join("")).unwrap();
     let disk = Volume::on_disk(&shell.join(""), "ext4", &shell.join("").with_file_name("disk"));
     let mut engine = shell.serve_engine(&start);

@@ -149,7 +149,7 @@ pub struct PlanCommand {
     /// running engine knows: an unconfirmed clock jump, and whether a reader waits for an open transaction
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// With --data: the check interval, which is the headroom where `readers.headroom` is not set
+    /// With --data: the check interval, which is the safety margin where `readers.headroom` is not set
     #[arg(long, env = "TIDEMARK_CHECK_INTERVAL", default_value = "5m", value_name = "DURATION", value_parser = duration)]
     check_interval: Duration,
 }

@@ -91,7 +91,7 @@ pub struct KafkaClusterSpec {
     #[schemars(schema_with = "schema::topic_names")]
     pub topic_names: Option<BTreeMap<String, Vec<String>>>,
     /// Makes spec.readers binding in other namespaces: their Topics and KafkaTopics may add required and declared
-    /// readers, and may not ignore a reader, accept a loss or lower the headroom.
+    /// readers, and may not ignore a reader, accept a loss or lower the safety margin.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bind_readers: Option<bool>,
     /// Defaults for spec.readers of the Topics of this cluster. Lists are joined with those of a Topic; a

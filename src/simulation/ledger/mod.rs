@@ -2,7 +2,7 @@
 //!
 //! Check and write are not atomic. So a write is held to what was so when its check began, and what has happened since
 //! is its only excuse. Each excuse here is an exception in `docs/explanation/guarantee.md`, or has a name in
-//! `docs/reference/races.md`, which the comments cite in quotes.
+//! `docs/reference/limits.md`, which the comments cite in quotes.
 mod alterations;
 mod deletions;
 mod positions;

@@ -51,7 +51,7 @@ fn a_change_waits_for_its_reader_and_a_deletion_is_denied() {
     assert!(named("orders 'ord*'").run().contains("held"));
     let unmatched = stderr(&named("orders order").output());
     assert!(unmatched.contains("there is no Topic order;"), "{unmatched}");
-    let [who_blocks] = steps("how-to/gitops.md");
+    let [who_blocks] = steps("how-to/gitops.md#health-checks");
     let shown = strimzi.shell(&who_blocks).run();
     assert!(
         shown.contains("billing") && shown.contains("guards 1 KafkaTopic"),

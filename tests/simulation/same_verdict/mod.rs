@@ -318,7 +318,7 @@ fn the_deletion_of_a_topic_with_one_reader() {
 
 #[test]
 fn the_manual_has_the_reason_for_each_difference() {
-    let page = include_str!("../../../docs/explanation/deletion.md");
+    let page = include_str!("../../../docs/reference/limits.md");
     for reason in histories(Change::Lowering)
         .into_iter()
         .filter_map(History::difference_on_kafka)

@@ -61,7 +61,7 @@ fn operations() -> Vec<Operation> {
         returns::<ObservedTopic>("GET /v1/topics/{topic}", "Get settings in force, pending change and partitions; with a size limit, an engine adds volumeDemand"),
         returns::<api::ReaderList>("GET /v1/topics/{topic}/readers", "List the readers of a topic").query::<api::PositionQuery>(),
         returns::<api::SegmentList>("GET /v1/topics/{topic}/partitions/{partition}/segments", "List segments").query::<api::SegmentQuery>(),
-        returns::<api::Verdict>("DELETE /v1/topics/{topic}", "Release a topic, or delete it through the guard").query::<api::DeleteTopic>().body::<api::ReadersPolicy>(),
+        returns::<api::Verdict>("DELETE /v1/topics/{topic}", "Keep a topic without its owner, or delete it through the guard").query::<api::DeleteTopic>().body::<api::ReadersPolicy>(),
         returns::<api::ReaderOverviews>("GET /v1/readers", "List the readers of all topics").query::<api::ReaderQuery>(),
         returns::<Vec<api::OwnedTopic>>("GET /v1/owners", "List the topics that a resource owns"),
         returns::<Vec<api::OwnedTopic>>("GET /v1/deletions", "List the topics whose `deletionDelay` is over"),

@@ -58,7 +58,7 @@ spec:
                 nullable: true
                 type: boolean
               bindReaders:
-                description: 'Makes spec.readers binding in other namespaces: their Topics and KafkaTopics may add required and declared readers, and may not ignore a reader, accept a loss or lower the headroom.'
+                description: 'Makes spec.readers binding in other namespaces: their Topics and KafkaTopics may add required and declared readers, and may not ignore a reader, accept a loss or lower the safety margin.'
                 nullable: true
                 type: boolean
               bootstrapServers:

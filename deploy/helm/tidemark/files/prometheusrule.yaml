@@ -1,7 +1,7 @@
 # An alert whose target is gone would resolve as if all were well. So those about a state keep firing for longer than it takes until
 # TidemarkEngineNotScraped or TidemarkOperatorNotScraped fires. No rule depends on how the scrape calls its jobs.
 # They need Prometheus 2.42 or newer, for keep_firing_for.
-# Each runbook_url is a path in the source tree; docs/how-to/kubernetes.md shows how to put the address of your copy before it.
+# Each runbook_url is a path in the source tree; docs/how-to/monitoring.md shows how to put the address of your copy before it.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:

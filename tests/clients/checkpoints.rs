@@ -23,7 +23,7 @@ fn ten_days_of_events(shell: &Shell) -> ProcessGuard {
 fn produce(shell: &Shell, days_ago: impl Iterator<Item = i64>) {
     let now = jiff::Timestamp::now().as_millisecond();
     tokio::runtime::Runtime::new().unwrap().block_on(async {
-        let mut client = Client::connect(&shell.kafka, "leases").await.unwrap();
+        let mut client = Client::connect(&shell.kafka, "checkpoints").await.unwrap();
         for day in days_ago {
             let records = vec![ClientRecord::new(now - day * DAY_MS - DAY_MS / 2, "x"); 100];
             client.produce("events", 0, &records).await.unwrap();
@@ -45,10 +45,10 @@ fn log_start_after_a_pass(shell: &Shell) -> i64 {
 }
 
 #[test]
-fn a_lease_blocks_a_lowering_and_holds_trim() {
-    let shell = Shell::new("lease");
+fn a_checkpoint_group_blocks_a_lowering_and_holds_trim() {
+    let shell = Shell::new("checkpoint");
     let _running = ten_days_of_events(&shell);
-    let [commit] = steps("how-to/leases.md");
+    let [commit] = steps("how-to/checkpoints.md");
     let tool = format!(
         "kafka-consumer-groups.sh() {{ java -XX:TieredStopAtLevel=1 -cp '{}/*' {} --timeout 240000 \"$@\"; }}",
         peers::folder("kafka").display(),
@@ -56,15 +56,15 @@ fn a_lease_blocks_a_lowering_and_holds_trim() {
     );
     let lower = shell.start("sed s/30d/5d/ events.yaml | tidemark plan -f -");
 
-    ends_with(&lower, 2, "warehouse-lease").unwrap();
+    ends_with(&lower, 2, "warehouse-checkpoint").unwrap();
     assert_eq!(log_start_after_a_pass(&shell), 0);
 
     assert!(
         shell
             .run(&format!("{tool}\n{commit}"))
-            .contains("warehouse-lease")
+            .contains("warehouse-checkpoint")
     );
-    until("trim to reach the lease", TIMEOUT, || {
+    until("trim to reach the checkpoint", TIMEOUT, || {
         log_start_after_a_pass(&shell) > 0
     });
     assert_eq!(log_start_after_a_pass(&shell), 200);
@@ -84,7 +84,7 @@ fn sparks_listener_commits_each_finished_batch() {
     let shell = Shell::new("spark");
     let _running = ten_days_of_events(&shell);
     let blocks = documentation::blocks().into_iter();
-    for block in blocks.filter(|block| block.page.ends_with("/leases.md") && block.info == "python") {
+    for block in blocks.filter(|block| block.page.ends_with("/checkpoints.md") && block.info == "python") {
         let name = block.text.lines().next().unwrap().trim_start_matches("# ");
         std::fs::write(
             shell.join(name),
@@ -102,25 +102,25 @@ fn sparks_listener_commits_each_finished_batch() {
             "PYSPARK_SUBMIT_ARGS",
             "--master local[1] --conf spark.ui.enabled=false --driver-java-options -XX:TieredStopAtLevel=1 pyspark-shell",
         );
-    let lease = || {
+    let position = || {
         let list = control(&shell, "GET", "/v1/topics/events/readers");
         let mut readers = list["readers"].as_array().unwrap().iter();
-        let lease = readers.find(|reader| reader["name"] == "warehouse-lease");
-        lease.unwrap()["positions"][0].clone()
+        let group = readers.find(|reader| reader["name"] == "warehouse-checkpoint");
+        group.unwrap()["positions"][0].clone()
     };
 
     // The second run restores from the checkpoint of the first, which was killed.
     for end in [1_000, 1_100] {
         let mut spark = job.spawn(&shell.join(""));
-        let committed = eventually("the lease to reach the log end", 2 * TIMEOUT, || {
+        let committed = eventually("the checkpoint to reach the log end", 2 * TIMEOUT, || {
             spark.must_run()?;
-            let lease = lease();
-            (lease["position"] == end)
-                .then_some(lease)
+            let position = position();
+            (position["position"] == end)
+                .then_some(position)
                 .ok_or_else(|| spark.log_tail(20))
         });
-        until("the idle query to renew its lease", TIMEOUT, || {
-            lease()["updatedMs"] != committed["updatedMs"]
+        until("the idle query to renew its commit", TIMEOUT, || {
+            position()["updatedMs"] != committed["updatedMs"]
         });
         spark.kill();
         produce(&shell, std::iter::once(0));
