@@ -1,5 +1,8 @@
 //! How old the records of each topic are, and how long its settings let them stay: the facts behind `maxAge`.
 //! They are read in requests for each broker. Nothing here deletes.
+//!
+//! No request shows the records below the log start, although they stay on disk until their segment is
+//! deleted. Kafka 2.8 does not report the largest timestamp, so a timestamp in the future goes unseen there.
 mod settings;
 
 use std::collections::BTreeMap;

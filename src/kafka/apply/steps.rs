@@ -4,6 +4,11 @@
 //! Pure: [`Apply::next`] names the step to take, [`Apply::report`] takes its result. The [`WriteIntent`] is stored
 //! before the cluster is altered and dropped after the last step, so that a restart at any point continues
 //! where the change may be in force ([`Apply::resume`]).
+//!
+//! A reader that is reset between the check and the alteration loses records only if a retention pass runs
+//! before the rollback. A rollback takes about 0.1 s and a pass comes every five minutes by default, so that
+//! affects an estimated 0.03 % of such resets. Many simultaneous lowerings, a quota on fetches, a failure or
+//! another client's edit delay the rollback.
 use tidemark_core::settings::Overrides;
 use tidemark_core::write_intent::WriteIntent;
 use tidemark_protocol::admin::ConfigEdit;

@@ -176,6 +176,9 @@ impl TopicRecord {
     }
 
     /// It is about to be created with these settings. No change of a former topic of its name goes on.
+    ///
+    /// An acceptance that the Topic already has is spent at once, so that a manifest which returns from Git
+    /// cannot accept the loss of new records.
     pub(crate) fn create(&mut self, config: &Overrides, now_ms: i64) {
         debug_assert!(self.former_owner().is_none(), "{self:?}");
         self.own(config);

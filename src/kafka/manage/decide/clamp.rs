@@ -20,6 +20,7 @@ const INHERITED_MS: &str = "log.retention.ms";
 /// Takes up a clamp of which only the mark on the cluster is left; returns whether there was one.
 ///
 /// The limit from before it is unknown, so none is assumed: the clamp follows its reader however far.
+/// If such a clamp has to end early, `retention.ms` becomes -1 until the declared settings can be applied.
 pub(crate) fn recognise_clamp(record: &mut TopicRecord, present: &Overrides, declared: &Overrides) -> bool {
     // A step that arrives after the declared limit has replaced it is drift like any other.
     let applied = record.remembered.applied.get(RETENTION_MS);

@@ -4,6 +4,9 @@
 //! Connect resumes at the refused one. The syncs then show a gap: the source has advanced more than the target.
 //! Markers, compaction and filters make gaps too. So a gap holds the position until the log shows that it has no
 //! record, the mirror has copied it again, or the task has outlived it.
+//!
+//! Where the cleaner has removed earlier syncs before they were read, a gap cannot be ruled out. Trim then
+//! skips the partition until the mirror advances, and a lowering gets a warning.
 use std::ops::Range;
 
 /// A task that still advances this long after a gap has not died of it, ms. Connect closes the producer of a
