@@ -7,6 +7,9 @@
 //! append can add to (Kafka's `DelayedFetch`); otherwise a request waits for `min_bytes`, and checks
 //! again whenever one of its partitions changes. Each response starts with another partition, and a large
 //! backlog comes in several.
+//!
+//! As in Kafka, a fetch does not verify the checksums of what it sends. Only a client that verifies them
+//! notices a byte that has changed on the disk.
 pub(crate) mod fetch_request;
 pub(crate) mod fetch_session;
 mod response;

@@ -3,6 +3,9 @@
 //! An offset is pending here before that is durable, and until its removal is: both err on the side of
 //! UNSTABLE_OFFSET_COMMIT. As in Kafka, of two commits on a partition the one that was sent later holds,
 //! whichever transaction ends first.
+//!
+//! A restart drops an offset that a later commit has superseded. OffsetFetch then returns the later offset,
+//! where Kafka answers UNSTABLE_OFFSET_COMMIT until the transaction ends.
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 

@@ -221,6 +221,10 @@ impl TransactionMetadata {
     ///
     /// Only its `connection` can show that a request was meant for an earlier transaction: the client has given
     /// that up, repeated the request on a newer one, and gone on there (KAFKA-17754).
+    ///
+    /// The first transaction of an epoch is exempt, because it has no predecessor and Flink commits it from
+    /// another connection. As on Kafka, a late request still ends the next transaction if a proxy delivers it
+    /// on a newer connection, or if it comes on one that the client still uses.
     pub fn end(
         &self,
         producer: ProducerIdAndEpoch,

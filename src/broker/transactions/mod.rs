@@ -16,6 +16,9 @@
 //!   state is stored later, or not at all if the next transaction begins first: a start derives it from the
 //!   Prepare state.
 //! * A transition runs in a task of its own, so a closed connection does not leave it half done.
+//!
+//! Transactional requests are flushed under every `--durability`, because the engine has one copy of a
+//! record. A loss of power could otherwise keep the offsets of a transaction and lose its records.
 mod completion;
 mod id_table;
 pub(crate) mod locked_id;

@@ -1,5 +1,7 @@
 //! What of a log may be cleaned, and whether that is due: Kafka's `LogCleanerManager.cleanableOffsets` and
 //! `LogToClean`.
+//!
+//! An expired tombstone alone does not make a log due.
 use tidemark_core::retention::SegmentProfile;
 use tidemark_core::settings::TopicSettings;
 

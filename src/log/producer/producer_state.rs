@@ -187,6 +187,9 @@ impl ProducerStates {
 
     /// Checks a batch before it is written. Markers and batches without a producer id always pass.
     ///
+    /// The sequence of a rejected or repeated transactional batch is not remembered. So the next batch passes
+    /// if its sequence is right, where Kafka can answer OUT_OF_ORDER_SEQUENCE_NUMBER.
+    ///
     /// # Errors
     /// INVALID_PRODUCER_EPOCH, OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_TXN_STATE.
     pub fn check(&self, header: &BatchHeader) -> Result<SequenceCheck, AppendError> {

@@ -1,4 +1,6 @@
 //! DescribeTransactions (65): the state of transactional ids.
+//!
+//! The response has no partition for a transaction's groups, because the engine has no `__consumer_offsets`.
 use std::sync::Arc;
 
 use kafka_protocol::messages::describe_transactions_response::{TopicData, TransactionState};

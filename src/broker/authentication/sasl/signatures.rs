@@ -1,6 +1,7 @@
 //! Lets `jsonwebtoken` check signatures with `ring`, which TLS uses too.
 //!
 //! There is no HMAC among the algorithms: with it, any holder of the published keys could sign tokens.
+//! A token is signed with RSA of 2,048 to 8,192 bits, ES256, ES384 or Ed25519.
 use jsonwebtoken::crypto::{CryptoProvider, JwtVerifier, KeyUtils};
 use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::signature::{Error, Verifier};

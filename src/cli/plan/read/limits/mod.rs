@@ -3,6 +3,9 @@
 //!
 //! The two versions are compared as text, so only a value that is the same or provably higher counts as harmless. No
 //! value is ever shown, because it may be a secret.
+//!
+//! The comparison misses the removal of a Terraform resource that has no limit, and a key whose name does not
+//! suggest a retention. Only `--strict` fails on those.
 use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
 use std::hash::Hash;
 

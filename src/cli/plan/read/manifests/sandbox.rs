@@ -2,6 +2,8 @@
 //!
 //! What kustomize would fetch cannot be known from its input: another parser reads that differently. A proxy does
 //! not do either, because Go bypasses it for the local host.
+//!
+//! A confined program cannot gain privileges, so a kustomize that needs them to start, such as a snap, fails.
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::io;
