@@ -237,8 +237,8 @@ impl<'a> TerraformChange<'a> {
         Some(key.replace(|character| !selector::is_in_name(character), "."))
     }
 
-    /// The result is `None` if the cluster is unknown. A plan does not say which alias of its provider a
-    /// removed `kafka_topic` had, so its deletion is checked whichever `provider` is selected.
+    /// The result is `None` if the plan cannot tell. A plan does not say which alias of its provider a
+    /// removed resource had, so its deletion is checked whichever `provider` is selected.
     pub(super) fn is_selected(&self, selector: &TopicSelector) -> Option<bool> {
         if !selector.matches_address(Some(&self.whole_address)) {
             return Some(false);
