@@ -4,6 +4,7 @@ use tidemark_simulation::Membership;
 use tidemark_simulation::Simulation;
 use tidemark_simulation::cluster::{Health, ORDERS};
 
+use crate::common::after_requests;
 use crate::ten_days::{commit, metric, play, settle};
 
 /// The cause and the reader of each new loss.
@@ -148,6 +149,58 @@ fn a_group_that_moves_on_while_its_log_is_unknown_is_not_reported_again() {
         assert_eq!(
             simulation.events(EventKind::RecordsLost).len(),
             1,
+            "{}",
+            simulation.trace()
+        );
+    });
+}
+
+/// Plays a scene once for each request of a poll:
+/// 1. `billing` commits twice, so it counts as live and a survey reads its commit again if that shows a loss.
+/// 2. It stops at offset 6, and loses that record. Tidemark reports and stores the loss.
+/// 3. It commits offset 8 during that request. The poll may remember 6, while its survey finds 8.
+/// 4. The process is killed before its next poll.
+#[track_caller]
+fn play_resumed_during_a_poll(scene: impl AsyncFn(&mut Simulation)) {
+    for requests in 1..30 {
+        play(4, async |simulation| {
+            for offset in [5, 6] {
+                commit(simulation, "billing", offset);
+                simulation.wait(10).await;
+            }
+            simulation.world().purge(0, 7);
+            simulation.wait(30).await;
+            assert_eq!(simulation.events(EventKind::RecordsLost).len(), 1);
+            after_requests(simulation, requests).await;
+            commit(simulation, "billing", 8);
+            simulation.wait(1).await;
+            simulation.kill();
+            scene(simulation).await;
+        });
+    }
+}
+
+#[test]
+fn a_group_that_resumes_during_the_last_poll_of_a_process_is_not_reported_again() {
+    play_resumed_during_a_poll(async |simulation| {
+        simulation.start();
+        settle(simulation).await;
+        let lost = simulation.events(EventKind::RecordsLost);
+        assert_eq!(lost.len(), 1, "{}", simulation.trace());
+        let stored = simulation.world().stored[ORDERS].clone().unwrap();
+        assert_eq!(stored.remembered.logs.unwrap().reported, []);
+    });
+}
+
+#[test]
+fn a_further_loss_of_a_group_that_has_resumed_is_reported_by_the_next_process() {
+    play_resumed_during_a_poll(async |simulation| {
+        simulation.world().purge(0, 10);
+        simulation.start();
+        settle(simulation).await;
+        let lost = simulation.events(EventKind::RecordsLost);
+        assert!(
+            matches!(&lost[..], [_, further] if further.contains("2 unread records (8-9)")),
             "{}",
             simulation.trace()
         );

@@ -151,7 +151,7 @@ impl ReaderEvents {
             .newly_found(close, |warning| warning.may_be_hidden(&survey));
         trim.complete(&mut survey, &now.state, topics);
         add_remembered(&mut survey.losses, unsurveyed.of_vanished);
-        survey.losses = self.unreported(cluster, &survey, !now.state.groups.is_unconfirmed());
+        survey.losses = self.unreported(cluster, topics, &survey, !now.state.groups.is_unconfirmed());
         unstored.extend(survey.losses.iter().map(|loss| loss.topic.clone()));
         unstored.extend(cluster.metrics.new_losses.all().into_keys());
         let losses = survey.losses.clone();
@@ -185,7 +185,13 @@ impl ReaderEvents {
     }
 
     /// The losses of a survey that no process has reported.
-    fn unreported(&mut self, cluster: &Cluster, survey: &Survey, is_confirmed: bool) -> Vec<ReaderLoss> {
+    fn unreported(
+        &mut self,
+        cluster: &Cluster,
+        topics: &PolledTopics,
+        survey: &Survey,
+        is_confirmed: bool,
+    ) -> Vec<ReaderLoss> {
         let memory = |topic: &str| cluster.states().part(topic, |state| state.readers.as_deref_mut());
         // The exporter stores nothing, so it cannot know what an earlier one has reported.
         if cluster.declared().is_wide() && is_confirmed {
@@ -208,8 +214,10 @@ impl ReaderEvents {
             .iter()
             .filter(|_| is_confirmed && survey.incomplete.is_empty())
         {
-            if let Some(mut known) = memory(&topic.name) {
-                known.forget_passed_losses(topic);
+            if let Some(record) = topics.get(topic.name.as_str())
+                && let Some(mut known) = memory(&topic.name)
+            {
+                known.forget_passed_losses(topic, &record.policy.readers);
             }
         }
         losses

@@ -99,8 +99,13 @@ impl LogsMemory {
     }
 
     /// See [`ReportedLosses::forget_passed`].
-    pub fn forget_passed(&mut self, topic: &TopicSurvey, is_remembered: impl Fn(ReaderKind, &str) -> bool) {
-        self.reported.forget_passed(topic, is_remembered);
+    pub fn forget_passed(
+        &mut self,
+        topic: &TopicSurvey,
+        is_remembered: impl Fn(ReaderKind, &str) -> bool,
+        remembered_next: impl Fn(&str, i32) -> Option<i64>,
+    ) {
+        self.reported.forget_passed(topic, is_remembered, remembered_next);
     }
 
     /// Whether it has taken in neither a poll nor what was stored.

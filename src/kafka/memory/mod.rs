@@ -569,10 +569,11 @@ impl TopicMemory {
     }
 
     /// Forgets the reported losses that readers have moved past, by a survey that hides none.
-    pub(crate) fn forget_passed_losses(&mut self, topic: &TopicSurvey) {
+    pub(crate) fn forget_passed_losses(&mut self, topic: &TopicSurvey, policy: &ReadersPolicy) {
         let is_remembered =
             |kind, name: &str| self.positions.contains(name) || self.uncommitted.contains(kind, name);
-        self.logs.forget_passed(topic, is_remembered);
+        let remembered_next = |group: &str, partition| self.positions.least_next(group, partition, policy);
+        self.logs.forget_passed(topic, is_remembered, remembered_next);
     }
 
     /// Takes from a survey what no poll shows: the markers at the log ends, and when retention reaches gone readers.

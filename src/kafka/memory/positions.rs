@@ -453,6 +453,12 @@ impl LastPositions {
         unread.collect()
     }
 
+    /// The least offset that a group may read next on a partition, if it has a position there.
+    pub(super) fn least_next(&self, group: &str, partition: i32, policy: &ReadersPolicy) -> Option<i64> {
+        let position = self.groups.get(group)?.positions.get(&partition)?;
+        Some(*position.next(reading(group, policy)).start())
+    }
+
     /// The last log start that is known.
     pub(super) fn start(&self, partition: i32) -> i64 {
         self.starts.get(&partition).copied().unwrap_or(0)

@@ -50,7 +50,15 @@ impl ReportedLosses {
 
     /// Forgets the losses that readers have moved past, by a survey that hides none. A reader that it lacks may be one
     /// that `is_remembered`.
-    pub fn forget_passed(&mut self, topic: &TopicSurvey, is_remembered: impl Fn(ReaderKind, &str) -> bool) {
+    ///
+    /// A survey may have read a later commit than its poll. The next process goes by the position that is
+    /// stored, so a loss stays until the `remembered_next` offset of its group has passed it too.
+    pub fn forget_passed(
+        &mut self,
+        topic: &TopicSurvey,
+        is_remembered: impl Fn(ReaderKind, &str) -> bool,
+        remembered_next: impl Fn(&str, i32) -> Option<i64>,
+    ) {
         if self.0.is_empty() {
             return;
         }
@@ -62,14 +70,20 @@ impl ReportedLosses {
                 .map_or(&[][..], |one| &one.positions);
             known.retain(|partition, offsets| {
                 // What was deleted of a log that is unknown has yet to be compared with the positions.
-                if topic.partition(*partition).is_none_or(|log| log.offsets.is_err()) {
+                let Some(Ok(log)) = topic.partition(*partition).map(|log| &log.offsets) else {
+                    return true;
+                };
+                let found = positions.binary_search_by_key(partition, |one| one.partition);
+                let Some(one) = found.ok().and_then(|index| positions.get(index)) else {
+                    return is_remembered(*kind, name);
+                };
+                if one.is_gone || one.position.is_none_or(|next| next < offsets.end) {
                     return true;
                 }
-                let found = positions.binary_search_by_key(partition, |one| one.partition);
-                match found.ok().and_then(|index| positions.get(index)) {
-                    Some(one) => one.is_gone || one.position.is_none_or(|next| next < offsets.end),
-                    None => is_remembered(*kind, name),
-                }
+                // Skipped records are still in the log, and a group that goes back to them can lose them.
+                *offsets = offsets.start.min(log.log_start)..offsets.end.min(log.log_start);
+                *kind == ReaderKind::Group
+                    && remembered_next(name, *partition).is_some_and(|next| next < offsets.end)
             });
             !known.is_empty()
         });
@@ -94,5 +108,36 @@ impl ReportedLosses {
             })
         });
         readers.collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tidemark_core::survey::{OffsetSpan, PartitionSurvey, PositionSurvey, ReaderSurvey};
+
+    use super::*;
+
+    #[test]
+    fn a_passed_loss_stays_while_the_remembered_position_is_below_its_deleted_records() {
+        let log = OffsetSpan {
+            log_start: 7,
+            high_watermark: 10,
+        };
+        let mut position = PositionSurvey::default();
+        position.move_to(10, log);
+        let topic = TopicSurvey {
+            partitions: vec![PartitionSurvey::new(0, Ok(log))],
+            readers: vec![ReaderSurvey::new(ReaderKind::Group, "billing", vec![position])],
+            ..TopicSurvey::new("orders")
+        };
+        // The group has lost the records below the log start, and may have skipped the others.
+        let loss = ReaderLoss::possible("orders", 0, (ReaderKind::Group, "billing"), 4..10);
+        for (remembered, unreported) in [(Some(4), 7..10), (Some(7), 4..10), (None, 4..10)] {
+            let mut reported = ReportedLosses::default();
+            assert_eq!(reported.add(&loss).count(), 1);
+            reported.forget_passed(&topic, |_, _| true, |_, _| remembered);
+            let mut restored = ReportedLosses::restored(&reported.to_store());
+            assert_eq!(Vec::from_iter(restored.add(&loss)), [unreported]);
+        }
     }
 }
