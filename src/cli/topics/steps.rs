@@ -85,7 +85,7 @@ pub(super) fn lossy(topics: &[&TopicOnDisk], lines: CommandLines<'_>, width: usi
             false => String::new(),
         };
         let mut effect = format!(
-            "{}: its unread records free at least {}; {}; the limit is {}{caution}.",
+            "{}: deleting its unread records too raises the promised saving by {}; {}; the limit is {}{caution}.",
             topic.name,
             about_bytes(bytes),
             losses.join(", "),

@@ -14,7 +14,7 @@ use crate::survey::{PartitionSurvey, ReaderSurvey};
 #[serde(rename_all = "camelCase", default)]
 pub struct LossyStep {
     pub retention_ms: i64,
-    /// The bytes that it frees at least, beyond those that every reader has read.
+    /// The bytes by which it raises the lower bound of what the records that every reader has read would free.
     pub frees_bytes: i64,
     /// The readers that block it, those that lose most first.
     pub losses: Vec<ExpectedLoss>,
