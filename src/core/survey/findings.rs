@@ -6,8 +6,9 @@ use serde::{Deserialize, Serialize};
 use super::diagnosis::{FUTURE_CURE, IGNORE_FUTURE, SECONDS_CURE};
 use super::{
     CommandLines, GoesEarly, InternalTopic, KeptBy, NextStep, PartitionSurvey, ReaderSurvey, RetentionAdvice,
-    RetentionLimits, Survey, TopicSurvey, render,
+    RetentionLimits, Survey, TopicSurvey, render, reset_to_earliest,
 };
+use crate::contract::ReaderKind;
 use crate::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS};
 use crate::retention::{is_short_headroom, is_uuid, step_for_reader};
 use crate::state_topics::StateOwner;
@@ -265,6 +266,22 @@ impl Inspection<'_> {
         }
     }
 
+    /// What keeps a stopped group from skipping to the end of the log under `auto.offset.reset=latest`.
+    fn before_a_start(&self, reader: &ReaderSurvey) -> Option<String> {
+        let is_gone = reader.positions.iter().any(|one| one.is_gone);
+        let lacks_offsets = reader.required && reader.positions.iter().all(|one| one.position.is_none());
+        if reader.kind.is_group() && (is_gone || lacks_offsets) && !self.topic.resumes_expired_offsets {
+            let step = "restore its offsets (tidemark explain ReaderVanished), or it may skip what is unread";
+            return Some(step.to_owned());
+        }
+        let out_of_range = reader.positions.iter().filter(|one| one.lost > 0);
+        let partitions = Vec::from_iter(out_of_range.map(|one| one.partition));
+        (reader.kind == ReaderKind::Group && !partitions.is_empty()).then(|| {
+            let reset = reset_to_earliest(&self.topic.name, &reader.name, &partitions);
+            format!("{reset}, or it may skip what is left")
+        })
+    }
+
     fn stopped_group(&self, reader: &ReaderSurvey) -> Option<TopicFinding> {
         let (behind_ms, lost) = (reader.behind_ms().unwrap_or(0), reader.lost());
         let is_behind = match reader.positions.iter().any(|one| one.position.is_some()) {
@@ -300,16 +317,8 @@ impl Inspection<'_> {
             true => String::new(),
             false => self.or_raise(reader),
         };
-        let is_gone = reader.positions.iter().any(|one| one.is_gone);
-        let lacks_offsets = reader.required && reader.positions.iter().all(|one| one.position.is_none());
-        let may_skip =
-            reader.kind.is_group() && (is_gone || lacks_offsets) && !self.topic.resumes_expired_offsets;
-        let restore = match may_skip {
-            true => {
-                "restore its offsets (tidemark explain ReaderVanished), or it may skip what is unread; then "
-            }
-            false => "",
-        };
+        let restore = self.before_a_start(reader).map(|step| format!("{step}; then "));
+        let restore = restore.unwrap_or_default();
         let next_step = match reader.is_reported() {
             true => format!("{restore}start its consumers{raise}; if it is abandoned, {ignore}"),
             false if is_uuid(&reader.name) => format!(

@@ -440,6 +440,19 @@ fn a_group_that_is_gone_needs_its_offsets_restored_unless_the_storage_resumes_th
 }
 
 #[test]
+fn a_group_that_has_lost_records_is_reset_on_those_partitions_before_it_starts() {
+    let mut stopped = group("a", 90, DAY);
+    stopped.positions.push(PositionSurvey {
+        partition: 1,
+        lost: 5,
+        ..stopped.positions[0].clone()
+    });
+    let step = survey(topic(vec![stopped])).findings("")[0].next_step.to_string();
+    let (reset, _) = step.split_once("; then start its consumers").expect(&step);
+    assert!(reset.contains(":1 --reset-offsets --to-earliest"), "{step}");
+}
+
+#[test]
 fn a_proposed_trim_requires_no_group_that_is_gone() {
     let mut gone = group("once", 100, 0);
     gone.positions[0].is_gone = true;
