@@ -154,6 +154,7 @@ fn pipelines_plan_over_https() {
     )
     .unwrap();
     what_is_not_checked_fails_a_strict_job(&shell);
+    a_branch_behind_its_base_is_planned_for_its_own_change(&shell, &control);
     what_is_rendered_is_planned(&shell, &control);
     let from_inside = shell.start("cd topics; rm orders.yaml; ../deploy/ci/plan main . ../plan");
     ends_with(
@@ -196,6 +197,19 @@ fn what_is_not_checked_fails_a_strict_job(shell: &Shell) {
         gitlab["tidemark-plan"]["variables"],
         serde_json::json!({"GIT_DEPTH": "0"})
     );
+}
+
+fn a_branch_behind_its_base_is_planned_for_its_own_change(shell: &Shell, control: &str) {
+    shell.run("git switch -c ahead");
+    declare(shell, "60d");
+    shell.run("git -c user.name=test -c user.email=test@example.com commit -m raise topics; git switch main");
+    let plan = shell
+        .start("deploy/ci/plan ahead topics plan")
+        .env("TIDEMARK_CONTROL", control);
+    ends_with(&plan, 0, "nothing changes").unwrap();
+    declare(shell, "1h");
+    ends_with(&plan, 2, "30d → 1h").unwrap();
+    declare(shell, "30d");
 }
 
 /// The file keeps 30 days, and a patch outside its folder lowers that to an hour.
