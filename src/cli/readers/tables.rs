@@ -275,7 +275,7 @@ fn headroom(row: &ReaderRow, below_ms: Option<i64>) -> String {
     match parts.len() {
         1 if row.headroom_unknown => painted(PARTLY, &parts.concat()),
         1 => parts.concat(),
-        _ => painted(BAD, &parts.join(", ")),
+        _ => painted(BAD, parts.join(", ").trim_start_matches("-, ")),
     }
 }
 
@@ -295,6 +295,13 @@ mod tests {
             live: Some(reader == "billing"),
             ..ReaderRow::default()
         }
+    }
+
+    #[test]
+    fn a_loss_without_a_headroom_stands_alone() {
+        let mut lost = row("export", 0, 0, 0);
+        (lost.headroom_ms, lost.lost) = (None, Some(40));
+        assert_eq!(headroom(&lost, None), painted(BAD, "lost 40"));
     }
 
     #[test]
