@@ -323,7 +323,7 @@ fn a_removed_topic_of_an_unknown_alias(shell: &Shell) {
         ),
         (
             "lkc-11111",
-            "provider=confluent.prod,cluster=lkc-00000",
+            "provider=confluent.prod,cluster!=lkc-11111",
             0,
             "because of the selector",
         ),

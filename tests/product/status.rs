@@ -67,7 +67,7 @@ fn status_is_reported_for_people_and_for_scripts() {
         .lines()
         .find_map(|line| line.split_once("What to do: tidemark "));
     let page = tidemark(advice.unwrap().1.split(' ')).run();
-    assert!(page.starts_with("# NameCollision\n"), "{page}");
+    assert!(page.starts_with("NameCollision\n"), "{page}");
 
     let printed = |arguments: &str| tidemark(arguments.split(' ')).directory(home).run();
     let listed: Value = serde_json::from_str(&printed("status -o json")).unwrap();

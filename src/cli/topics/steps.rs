@@ -228,7 +228,7 @@ mod tests {
         };
         let page = last(&orders(Some(spec), true));
         for part in [
-            "at least 2.0 MiB; group billing would lose up to 7 records",
+            "promised saving by 2.0 MiB; group billing would lose up to 7 records",
             "retention.ms=3600000 segment.ms=600000",
             "again=2",
             r#""trim":null"#,
