@@ -11,8 +11,12 @@ use super::process::{ProcessGuard, Start};
 use super::wait::{TIMEOUT, eventually};
 
 /// The path of the binary, which Cargo builds with every test and bench of the package `tidemark`.
+/// `TIDEMARK_TEST_BINARY` names another one, so that a bench can measure a build with another profile.
 pub fn binary() -> &'static str {
     static PATH: LazyLock<String> = LazyLock::new(|| {
+        if let Ok(path) = std::env::var("TIDEMARK_TEST_BINARY") {
+            return path;
+        }
         let test = std::env::current_exe().expect("the path of this test");
         let mut above = test.ancestors().skip(1).map(|folder| folder.join("tidemark"));
         let found = above.find(|path| path.is_file());
