@@ -153,12 +153,16 @@ impl Side {
             .filter_map(|entry| {
                 let entry = entry.unwrap();
                 let name = entry.file_name().into_string().unwrap();
-                let base = name.strip_suffix(".log")?.parse().ok()?;
+                // A segment that the engine has begun for a rejected batch is provisional until the next flush.
+                let confirmed = name.strip_suffix(".tmp").unwrap_or(&name);
+                let base = confirmed.strip_suffix(".log")?.parse().ok()?;
+                let metadata = entry.metadata().or_else(|_| directory.join(confirmed).metadata());
                 // What was renamed for its deletion meanwhile does not count.
-                Some((base, entry.metadata().ok()?.len()))
+                Some((base, metadata.ok()?.len()))
             })
             .collect();
         segments.sort_unstable();
+        segments.dedup();
         segments
     }
 
