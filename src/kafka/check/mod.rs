@@ -20,6 +20,7 @@ pub(crate) mod probe;
 pub(crate) mod prover;
 pub(crate) mod settings;
 mod stopped;
+mod stopped_log;
 pub(crate) mod tightening;
 pub(crate) mod topic;
 pub(crate) mod unread;

@@ -7,7 +7,7 @@ use tidemark_core::retention::{Activity, CheckPeriod, CountedReader, IdleReader}
 use tidemark_kafka_client::{Answers, ClusterClient, ListedOffset, OffsetAt, TopicPartition};
 
 use super::partition::{PartitionCheck, PartitionOutcome};
-use super::partition_logs::{ObservedLog, offsets};
+use super::partition_logs::offsets;
 use super::plan::CheckedChange;
 use super::probe::{FetchBudget, PartitionProbe};
 use super::prover::Prover;
@@ -27,7 +27,7 @@ pub(super) struct StoppedCheck<'a> {
     pub prover: Prover,
     readers: Vec<(&'a CountedReader, Activity)>,
     /// The first record of each partition that the new `retention.ms` keeps for their safety margin.
-    first_kept: Answers<TopicPartition, Option<ListedOffset>>,
+    pub first_kept: Answers<TopicPartition, Option<ListedOffset>>,
 }
 
 /// The stopped readers of a partition, if one of them may lose a record.
@@ -153,26 +153,5 @@ impl<'a> StoppedCheck<'a> {
         }
         outcome.time_left = check.time_left().await?;
         Ok(Some(StoppedOutcome { readers, outcome }))
-    }
-
-    /// The log as the longer safety margin finds it.
-    pub fn log(&self, key: &TopicPartition, log: &ObservedLog) -> Result<ObservedLog, PlanError> {
-        let first_kept = self.first_kept.get(key).cloned().unwrap_or(Ok(None));
-        let first_kept = first_kept.map_err(|error| PlanError::Topic(key.to_string(), error))?;
-        let mut later = ObservedLog {
-            first_kept_ms: first_kept.and_then(|listed| listed.timestamp_ms),
-            first_uncleaned: None,
-            ..*log
-        };
-        later.bounds.first_kept = first_kept.map(|listed| listed.offset);
-        // What a size limit in force takes within the day is no loss to the change. No peak lasts that long, so the
-        // steady rate counts.
-        if self.prover.change.size {
-            let steady = log
-                .bytes_per_second
-                .saturating_mul(self.prover.headroom_ms / 1_000);
-            later.bounds.arrivals_bytes = log.bounds.arrivals_bytes.max(steady);
-        }
-        Ok(later)
     }
 }
