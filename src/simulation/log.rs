@@ -4,6 +4,8 @@ use std::ops::Range;
 use tidemark_core::settings::Overrides;
 
 pub const DAY_MS: i64 = 86_400_000;
+/// The default safety margin of a reader that has stopped.
+pub const STOPPED_MARGIN_MS: i64 = DAY_MS - 3_600_000;
 /// Each record is a batch of this size.
 pub const RECORD_BYTES: i64 = 100;
 

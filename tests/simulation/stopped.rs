@@ -1,8 +1,9 @@
-//! Without `readers.headroom`, a reader that has stopped keeps its unread records for a day.
-use tidemark_core::contract::{OnLoss, Outcome, Verdict};
+//! Without `readers.headroom`, a reader that has stopped keeps its unread records for 23 hours.
+use tidemark_core::contract::{OnLoss, Outcome, Verdict, WarningKind};
 use tidemark_core::storage::inspect::InspectStorage as _;
 use tidemark_core::survey::SurveyQuery;
 use tidemark_simulation::cluster::ORDERS;
+use tidemark_simulation::hidden::{Copied, MIRROR};
 use tidemark_simulation::log::{DAY_MS, RETENTION_MS};
 use tidemark_simulation::{Membership, Simulation, Spec};
 
@@ -61,7 +62,7 @@ fn a_group_whose_members_have_left_blocks_a_limit_that_leaves_it_less_than_a_day
         assert_outcome(&verdict, Outcome::Refused);
         for words in [
             "group billing would have at most 20h left",
-            "choose at least retention.ms 25h",
+            "choose at least retention.ms 1d",
             "readers.headroom",
         ] {
             assert!(verdict.message.contains(words), "{}", verdict.message);
@@ -91,7 +92,21 @@ fn readers_that_run_or_have_a_day_left_block_nothing() {
             15 * MINUTE_MS,
             Outcome::Applied,
         ),
-        (Membership::Classic, true, 20 * HOUR_MS, DAY_MS, Outcome::Applied),
+        (Membership::Classic, true, 20 * HOUR_MS, DAY_MS, Outcome::Refused),
+        (
+            Membership::Classic,
+            false,
+            55 * MINUTE_MS,
+            DAY_MS,
+            Outcome::Applied,
+        ),
+        (
+            Membership::Classic,
+            false,
+            65 * MINUTE_MS,
+            DAY_MS,
+            Outcome::Refused,
+        ),
         (
             Membership::Classic,
             false,
@@ -132,34 +147,45 @@ fn readers_that_run_or_have_a_day_left_block_nothing() {
 
 #[test]
 fn a_stopped_group_blocks_although_a_running_one_is_further_behind() {
-    play(Membership::Classic, 4 * DAY_MS + HOUR_MS, async |simulation| {
-        join(simulation);
-        commit(simulation, "audit", 8);
-        let verdict = plan(simulation, 5 * DAY_MS).await;
-        let names = Vec::from_iter(verdict.readers.iter().map(|reader| reader.name.as_str()));
-        assert_eq!((verdict.verdict, names), (Outcome::Refused, vec!["audit"]));
-    });
+    play(
+        Membership::Classic,
+        4 * DAY_MS + 2 * HOUR_MS,
+        async |simulation| {
+            join(simulation);
+            settle(simulation).await;
+            commit(simulation, "billing", 5);
+            commit(simulation, "audit", 8);
+            settle(simulation).await;
+            let verdict = simulation.plan(days(5)).await;
+            let names = Vec::from_iter(verdict.readers.iter().map(|reader| reader.name.as_str()));
+            assert_eq!((verdict.verdict, names), (Outcome::Refused, vec!["audit"]));
+        },
+    );
 }
 
 #[test]
 fn the_block_ends_with_a_commit_and_not_with_a_member_or_a_restart() {
-    play(Membership::Classic, 4 * DAY_MS + HOUR_MS, async |simulation| {
-        declare(simulation, days(5)).await;
-        assert_ready(simulation, "SlowReader");
-        join(simulation);
-        settle(simulation).await;
-        simulation.restart();
-        settle(simulation).await;
-        assert_eq!(simulation.retention_days(), Some(14));
-        commit(simulation, "billing", 5);
-        simulation.wait(15).await;
-        assert_eq!(simulation.retention_days(), Some(5), "{}", simulation.trace());
-    });
+    play(
+        Membership::Classic,
+        4 * DAY_MS + 2 * HOUR_MS,
+        async |simulation| {
+            declare(simulation, days(5)).await;
+            assert_ready(simulation, "SlowReader");
+            join(simulation);
+            settle(simulation).await;
+            simulation.restart();
+            settle(simulation).await;
+            assert_eq!(simulation.retention_days(), Some(14));
+            commit(simulation, "billing", 5);
+            simulation.wait(15).await;
+            assert_eq!(simulation.retention_days(), Some(5), "{}", simulation.trace());
+        },
+    );
 }
 
 #[test]
 fn restoring_the_offsets_of_a_gone_group_does_not_end_its_block() {
-    play(Membership::None, 0, async |simulation| {
+    play(Membership::None, 2 * HOUR_MS, async |simulation| {
         simulation.wait(25).await;
         simulation.world().remove_groups(&["billing".into()], true);
         simulation.wait(25).await;
@@ -176,8 +202,63 @@ fn restoring_the_offsets_of_a_gone_group_does_not_end_its_block() {
 }
 
 #[test]
+fn a_group_that_returns_blocks_until_it_has_advanced_on_each_partition() {
+    play(
+        Membership::Classic,
+        4 * DAY_MS + 2 * HOUR_MS,
+        async |simulation| {
+            declare(simulation, days(5)).await;
+            join(simulation);
+            for (partition, days) in [(0, 14), (1, 5)] {
+                simulation.world().commit(&["billing".into()], partition, 5, true);
+                simulation.wait(25).await;
+                assert_eq!(simulation.retention_days(), Some(days), "{}", simulation.trace());
+            }
+        },
+    );
+}
+
+#[test]
+fn a_mirror_blocks_like_a_group_until_it_advances() {
+    play(Membership::None, 3 * HOUR_MS, async |simulation| {
+        simulation.world().mirror(|_| Copied::Done);
+        simulation.world().produce_aged(0, 10, 3 * HOUR_MS);
+        simulation.world().catch_up("billing", ORDERS);
+        let verdict = plan(simulation, 4 * HOUR_MS).await;
+        assert_outcome(&verdict, Outcome::Refused);
+        assert_eq!(verdict.readers[0].name, MIRROR);
+        assert_outcome(&plan(simulation, 27 * HOUR_MS).await, Outcome::Applied);
+
+        settle(simulation).await;
+        simulation.world().mirror(|_| Copied::Done);
+        simulation.world().produce_aged(0, 10, 3 * HOUR_MS);
+        simulation.world().catch_up("billing", ORDERS);
+        settle(simulation).await;
+        assert_outcome(&simulation.plan(days(1)).await, Outcome::Applied);
+        skip(simulation, 11 * MINUTE_MS).await;
+        assert_outcome(&simulation.plan(days(1)).await, Outcome::Refused);
+    });
+}
+
+#[test]
+fn a_verdict_says_when_the_name_of_a_group_has_shortened_its_margin() {
+    play(Membership::Classic, HOUR_MS, async |simulation| {
+        simulation.world().catch_up("billing", ORDERS);
+        commit(simulation, "0b6c1c0e-5f0a-4d0e-9c53-7a1f6f1d2e3b", 4);
+        for (retention_ms, is_said) in [(6 * HOUR_MS, true), (2 * DAY_MS, false)] {
+            let verdict = plan(simulation, retention_ms).await;
+            assert_outcome(&verdict, Outcome::Applied);
+            assert_eq!(
+                verdict.warning_kinds.contains(&WarningKind::ThrowawayMargin),
+                is_said
+            );
+        }
+    });
+}
+
+#[test]
 fn a_job_blocks_until_it_is_seen_to_commit() {
-    play(Membership::None, 4 * DAY_MS + HOUR_MS, async |simulation| {
+    play(Membership::None, 4 * DAY_MS + 2 * HOUR_MS, async |simulation| {
         declare(simulation, days(5)).await;
         commit(simulation, "billing", 4);
         settle(simulation).await;
@@ -189,63 +270,82 @@ fn a_job_blocks_until_it_is_seen_to_commit() {
 }
 
 #[test]
-fn a_group_with_members_has_stopped_after_an_hour_before_unread_records() {
-    play(Membership::Classic, 4 * DAY_MS + HOUR_MS, async |simulation| {
-        join(simulation);
-        settle(simulation).await;
-        assert_outcome(&simulation.plan(days(5)).await, Outcome::Applied);
-        skip(simulation, HOUR_MS).await;
-        assert_outcome(&simulation.plan(days(5)).await, Outcome::Refused);
-    });
+fn a_group_with_members_runs_for_ten_minutes_after_it_has_advanced() {
+    play(
+        Membership::Classic,
+        4 * DAY_MS + 2 * HOUR_MS,
+        async |simulation| {
+            join(simulation);
+            settle(simulation).await;
+            assert_outcome(&simulation.plan(days(5)).await, Outcome::Refused);
+            commit(simulation, "billing", 5);
+            settle(simulation).await;
+            assert_outcome(&simulation.plan(days(5)).await, Outcome::Applied);
+            skip(simulation, 10 * MINUTE_MS).await;
+            assert_outcome(&simulation.plan(days(5)).await, Outcome::Refused);
+        },
+    );
 }
 
 #[test]
 fn a_gone_group_has_the_day_too_and_an_explicit_margin_holds_for_all() {
-    play(Membership::Classic, 4 * DAY_MS + HOUR_MS, async |simulation| {
-        settle(simulation).await;
-        simulation.world().remove_groups(&["billing".into()], true);
-        declare(simulation, days(5)).await;
-        assert_ready(simulation, "SlowReader");
-        let headroom_s = Some(600);
-        declare(
-            simulation,
-            Spec {
-                headroom_s,
-                ..days(5)
-            },
-        )
-        .await;
-        assert_ready(simulation, "Applied");
-    });
+    play(
+        Membership::Classic,
+        4 * DAY_MS + 2 * HOUR_MS,
+        async |simulation| {
+            settle(simulation).await;
+            simulation.world().remove_groups(&["billing".into()], true);
+            declare(simulation, days(5)).await;
+            assert_ready(simulation, "SlowReader");
+            let headroom_s = Some(600);
+            declare(
+                simulation,
+                Spec {
+                    headroom_s,
+                    ..days(5)
+                },
+            )
+            .await;
+            assert_ready(simulation, "Applied");
+        },
+    );
 }
 
 #[test]
 fn a_clamp_and_the_lowest_safe_value_leave_a_stopped_group_a_day() {
-    play(Membership::Classic, 4 * DAY_MS + HOUR_MS, async |simulation| {
-        let on_loss = Some(OnLoss::Clamp);
-        declare(simulation, Spec { on_loss, ..days(2) }).await;
-        assert_ready(simulation, "Clamped");
-        let clamp_ms = setting(simulation, RETENTION_MS).unwrap();
-        assert_eq!(clamp_ms / HOUR_MS, 5 * 24 + 1);
+    play(
+        Membership::Classic,
+        4 * DAY_MS + 2 * HOUR_MS,
+        async |simulation| {
+            let on_loss = Some(OnLoss::Clamp);
+            declare(simulation, Spec { on_loss, ..days(2) }).await;
+            assert_ready(simulation, "Clamped");
+            let clamp_ms = setting(simulation, RETENTION_MS).unwrap();
+            assert_eq!(clamp_ms / HOUR_MS, 5 * 24 + 1);
 
-        let query = SurveyQuery {
-            advice: true,
-            ..SurveyQuery::default()
-        };
-        let page = simulation.manager().unwrap().storage.survey_page(&query).await;
-        let lowest_ms = page.unwrap().unwrap().survey.topics[0].lowest_safe_ms.clone();
-        assert_eq!(lowest_ms, Ok(5 * DAY_MS + 2 * HOUR_MS));
-    });
+            let query = SurveyQuery {
+                advice: true,
+                ..SurveyQuery::default()
+            };
+            let page = simulation.manager().unwrap().storage.survey_page(&query).await;
+            let lowest_ms = page.unwrap().unwrap().survey.topics[0].lowest_safe_ms.clone();
+            assert_eq!(lowest_ms, Ok(5 * DAY_MS + 2 * HOUR_MS));
+        },
+    );
 }
 
 #[test]
 fn a_lowering_by_another_client_is_set_back_for_a_stopped_group() {
-    play(Membership::Classic, 4 * DAY_MS + HOUR_MS, async |simulation| {
-        declare(simulation, days(5)).await;
-        simulation.world().alter(ORDERS, 5);
-        settle(simulation).await;
-        assert_eq!(simulation.retention_days(), Some(14));
-    });
+    play(
+        Membership::Classic,
+        4 * DAY_MS + 2 * HOUR_MS,
+        async |simulation| {
+            declare(simulation, days(5)).await;
+            simulation.world().alter(ORDERS, 5);
+            settle(simulation).await;
+            assert_eq!(simulation.retention_days(), Some(14));
+        },
+    );
 }
 
 #[test]

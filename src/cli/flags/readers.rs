@@ -73,7 +73,7 @@ pub struct ReaderFlags {
     /// repeatable
     #[arg(long, value_name = "PATTERN", value_parser = NonEmptyStringValueParser::new())]
     commit_last_read: Vec<String>,
-    /// How long unread records must survive after the change, unless the manifest sets readers.headroom; without either, a day for a stopped reader
+    /// How long unread records must survive after the change, unless the manifest sets readers.headroom; without either, 23 hours for a stopped reader
     #[arg(long, value_name = "DURATION", value_parser = headroom_ms)]
     headroom: Option<i64>,
     /// Whether retention may be lowered when no reader is known, unless the manifest sets readers.whenNone;

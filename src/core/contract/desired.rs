@@ -119,7 +119,7 @@ pub struct ReadersPolicy {
     /// What happens to a change under which a reader would lose records.
     pub on_loss: OnLoss,
     /// No record that is unread when a change is checked is deleted within this time, ms; `None` means the
-    /// check interval, and a day for a reader that has stopped.
+    /// check interval, and 23 hours for a reader that has stopped.
     pub headroom_ms: Option<i64>,
     /// What happens to a lowering where no reader is known at all.
     pub when_none: WhenNone,

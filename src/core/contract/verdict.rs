@@ -245,7 +245,7 @@ pub struct ClosestReader {
     /// Whether the group has members, or commits that keep advancing; absent for a reader that is no group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub live: Option<bool>,
-    /// Whether the guard takes it for stopped before unread records, which by default gives it a safety margin of a day.
+    /// Whether the guard takes it for stopped before unread records, which by default gives it a safety margin of 23 hours.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_stopped: bool,
 }

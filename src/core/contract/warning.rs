@@ -22,6 +22,11 @@ sentences! {
         if more > 0 { format!(" and {more} more") } else { String::new() }
     );
     AllReadersGone => "all lasting readers of the topic are gone, so only their last positions were checked";
+    ThrowawayMargin { kind: ReaderKind, name: String } => format!(
+        "{} is named like a throw-away group, so it has the safety margin of a running reader even if it has stopped; \
+         if it has to come back to its records, list it under readers.required",
+        kind.named(&name)
+    );
     ForgetsGoneReaders { readers: Vec<(ReaderKind, String)>, more: usize } => format!(
         "ignoring forgets the last positions of gone readers, and a revert does not bring them back; it forgets {}{}",
         list_readers(readers.iter().map(|(kind, name)| (*kind, name.as_str()))),

@@ -128,6 +128,8 @@ pub struct ReaderFacts {
     pub behind_ms: Vec<Option<i64>>,
     /// The reader with least time left under the new limits.
     pub closest: Option<ClosestReader>,
+    /// A group with unread records that would count as stopped, or might, under another name.
+    pub running_by_name: Option<(ReaderKind, String)>,
     /// The slowest reader of each partition that gets a size limit.
     pub unread: Vec<UnreadBytes>,
     /// Whether an application restores a table from the topic.
@@ -192,6 +194,7 @@ impl Facts {
                 impact,
                 behind_ms: Vec::new(),
                 closest: None,
+                running_by_name: None,
                 unread: Vec::new(),
                 restores_table: false,
                 is_log_unknown: false,

@@ -4,9 +4,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::contract::{ReaderKind, ReadersPolicy};
-use crate::retention::{PositionState, Reader, Reading, STOPPED_MARGIN_MS};
+use crate::retention::{PositionState, Reader, Reading};
 use crate::telemetry::text;
-use crate::units::show_duration_ms;
+use crate::units::{DAY_MS, show_duration_ms};
 
 /// A partition on which a gone group has come back at the end of the log.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
@@ -23,6 +23,9 @@ pub struct SkippedOffsets {
 }
 
 impl SkippedOffsets {
+    /// How long changes wait for them after the return of their group, ms.
+    pub const COUNT_FOR_MS: i64 = DAY_MS;
+
     /// Whether changes still wait for it: for a day, unless its group has gone back to what it skipped. `readers` are
     /// those that the cluster shows, and the log starts at `log_start`.
     pub fn counts(&self, readers: &[Reader], policy: &ReadersPolicy, log_start: i64, now_ms: i64) -> bool {
@@ -34,7 +37,7 @@ impl SkippedOffsets {
             if offset <= self.reading(policy).commit_for(self.next.max(log_start)).max(0));
         !has_gone_back
             && !policy.ignores(&self.group)
-            && now_ms.saturating_sub(self.at_ms) < STOPPED_MARGIN_MS
+            && now_ms.saturating_sub(self.at_ms) < Self::COUNT_FOR_MS
     }
 
     /// Puts its group among `readers` back at the first offset that it may have skipped.
@@ -75,7 +78,7 @@ impl SkippedOffsets {
                  positions, each a line of a file for kafka-consumer-groups.sh --group GROUP --reset-offsets --execute \
                  --from-file:{lines}",
                 text::name(group),
-                show_duration_ms(STOPPED_MARGIN_MS)
+                show_duration_ms(Self::COUNT_FOR_MS)
             )
         })
     }

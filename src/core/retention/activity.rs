@@ -1,25 +1,27 @@
 //! Whether a reader runs or has stopped. One that has stopped does not catch up within minutes, so a change has to leave
 //! it its unread records for a day.
-use std::ops::Range;
+//!
+//! On each partition, a reader with unread records has stopped if its members have left, or if its next record is over
+//! ten minutes old and it was not seen to advance there in that time.
 use std::sync::Arc;
 
+use super::advances::Advancing;
 use super::moving::MAX_PAUSE_MS;
-use super::readers::{CountedReader, PositionState, Reading};
+use super::readers::{CountedReader, PositionState, Reader};
 use crate::contract::{ReaderKind, ReadersPolicy};
 use crate::sorted_map::SortedMap;
-use crate::units::{DAY_MS, HOUR_MS};
+use crate::units::HOUR_MS;
 
-/// The safety margin of a reader that has stopped, unless `readers.headroom` is set.
-pub const STOPPED_MARGIN_MS: i64 = DAY_MS;
-/// A group that stands before unread records for this long has stopped, whether or not it has members.
-const MAX_STANDSTILL_MS: i64 = HOUR_MS;
+/// The safety margin of a reader that has stopped, unless `readers.headroom` is set. It is an hour short of a day, so
+/// that a limit of one day passes for a reader that is under an hour behind.
+pub const STOPPED_MARGIN_MS: i64 = 23 * HOUR_MS;
 
 /// Whether a reader reads on.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Activity {
     #[default]
     Running,
-    /// It is a job without members that was not seen to commit lately, so the age of its next record decides.
+    /// No member has left, and it was not seen to advance lately, so the age of its next record decides.
     Unseen,
     Stopped,
 }
@@ -66,191 +68,154 @@ pub enum Membership {
     Job,
 }
 
-/// One observation of a group on one topic.
-#[derive(Debug, Clone, Copy)]
-pub struct GroupSighting {
-    pub membership: Membership,
-    pub has_unread: bool,
-    /// Whether its commits have advanced since the observation before.
-    pub has_advanced: bool,
-    /// When they last did, where this observation shows that, ms.
-    pub advanced_ms: Option<i64>,
-}
-
-/// Whether the members of a group have left it, or its offsets have gone, before unread records. Only a commit that
-/// advances ends that, because a consumer may join and crash, and a tool may restore the offsets.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-enum WasLeft {
-    #[default]
-    No,
-    /// An earlier process may have seen it.
-    Perhaps,
-    Yes,
-}
-
-/// What a process remembers of the commits of one group on one topic.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct GroupProgress {
-    advanced_ms: Option<i64>,
-    /// Since when it has stood before unread records, ms.
-    standing_since_ms: Option<i64>,
-    was_left: WasLeft,
-}
-
-impl GroupProgress {
-    /// The progress of a group that an earlier process may have found stopped.
-    pub const RECALLED: Self = Self {
-        advanced_ms: None,
-        standing_since_ms: None,
-        was_left: WasLeft::Perhaps,
-    };
-
-    #[must_use]
-    pub fn after(self, seen: GroupSighting, now_ms: i64) -> Self {
-        let standing_since_ms = self.standing_since_ms.filter(|_| !seen.has_advanced);
-        let was_left = match seen.membership {
-            _ if !seen.has_unread => WasLeft::No,
-            Membership::Left => WasLeft::Yes,
-            _ if seen.has_advanced => WasLeft::No,
-            Membership::Live | Membership::Job => self.was_left,
-        };
-        Self {
-            advanced_ms: seen.advanced_ms.or(self.advanced_ms),
-            standing_since_ms: seen.has_unread.then(|| standing_since_ms.unwrap_or(now_ms)),
-            was_left,
-        }
-    }
-
-    pub fn activity(self, membership: Membership, now_ms: i64) -> Activity {
-        let since = |ms: Option<i64>| ms.map(|ms| now_ms.saturating_sub(ms));
-        let has_just_advanced = since(self.advanced_ms).is_some_and(|ms| (0..=MAX_PAUSE_MS).contains(&ms));
-        match membership {
-            Membership::Left => Activity::Stopped,
-            _ if since(self.standing_since_ms) >= Some(MAX_STANDSTILL_MS) => Activity::Stopped,
-            Membership::Live if self.was_left != WasLeft::No => Activity::Stopped,
-            // A group whose offsets were restored looks like a job.
-            Membership::Job if self.was_left == WasLeft::Yes => Activity::Stopped,
-            Membership::Job if !has_just_advanced => Activity::Unseen,
-            Membership::Live | Membership::Job => Activity::Running,
-        }
-    }
-}
-
-impl PositionState {
-    /// Whether a group in this state may have records to read in a log with these offsets.
-    pub fn may_have_unread(self, reading: Reading, log: Range<i64>) -> bool {
-        match self {
-            Self::Absent => false,
-            Self::At(offset) if reading.next_offset(offset) == log.end => false,
-            _ => !log.is_empty(),
-        }
-    }
-}
-
-/// The activity of each group that the storage shows on one topic.
+/// The activity of the readers of one topic on each partition. By default all have stopped.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Activities {
-    pub by_group: SortedMap<Arc<str>, Activity>,
+    /// The readers that have not left, each with the sorted partitions on which it has advanced lately.
+    present: SortedMap<(ReaderKind, Arc<str>), Vec<i32>>,
 }
 
 impl Activities {
-    /// A declared or throw-away reader counts as running, because nobody waits for it to come back.
-    pub fn for_reader(&self, CountedReader { reader, required, .. }: &CountedReader) -> Activity {
-        match reader.kind {
-            ReaderKind::Declared => Activity::Running,
-            _ if reader.is_gone() => Activity::Stopped,
-            _ if !required && reader.is_throwaway() => Activity::Running,
-            ReaderKind::Fetcher | ReaderKind::Mirror => Activity::Running,
-            ReaderKind::Group | ReaderKind::Share | ReaderKind::Required => self
-                .by_group
-                .get(&reader.name)
-                .copied()
-                .unwrap_or(Activity::Stopped),
+    /// Of the readers that the storage has `shown`. Only a group can say that it `has_left`.
+    pub fn new(shown: &[Reader], advancing: &Advancing, has_left: impl Fn(&Reader) -> bool) -> Self {
+        let has_position = |reader: &Reader| {
+            let mut states = reader.positions.iter().map(|position| position.state);
+            states.any(|state| !matches!(state, PositionState::Absent | PositionState::Expired(_)))
+        };
+        let present = shown
+            .iter()
+            .filter(|reader| has_position(reader) && !(reader.kind.is_group() && has_left(reader)));
+        let present = present.map(|reader| {
+            let key = (reader.kind, Arc::clone(&reader.name));
+            let partitions = advancing.get(&key).cloned().unwrap_or_default();
+            (key, partitions)
+        });
+        Self {
+            present: present.collect(),
         }
     }
 
-    /// The activity of the one among `counted` that a verdict names.
-    pub fn for_name(&self, counted: &[CountedReader], kind: ReaderKind, name: &str) -> Activity {
+    /// The activity of a reader by partition. A declared or throw-away reader counts as running, because nobody waits
+    /// for it to come back.
+    pub fn of<'a>(&'a self, counted: &CountedReader) -> impl Fn(i32) -> Activity + use<'a> {
+        let is_exempt = counted.reader.kind == ReaderKind::Declared || counted.is_throwaway();
+        let observed = self.observed(&counted.reader);
+        move |partition| {
+            if is_exempt {
+                Activity::Running
+            } else {
+                observed(partition)
+            }
+        }
+    }
+
+    /// The activity on a partition of the one among `counted` that a verdict names.
+    pub fn for_name(
+        &self,
+        counted: &[CountedReader],
+        kind: ReaderKind,
+        name: &str,
+        partition: i32,
+    ) -> Activity {
         let reader = counted.iter().find(|one| one.is_named(kind, name));
-        reader.map_or(Activity::Running, |reader| self.for_reader(reader))
+        reader.map_or(Activity::Running, |reader| self.of(reader)(partition))
+    }
+
+    /// The first group that counts as running only because of its name, on a partition where it has unread offsets.
+    /// `logs` has each partition with its offsets.
+    pub fn running_by_name<'a>(
+        &self,
+        counted: &'a [CountedReader],
+        logs: impl Iterator<Item = (i32, std::ops::Range<i64>)> + Clone,
+    ) -> Option<&'a Reader> {
+        let mut throwaway = counted
+            .iter()
+            .filter(|one| one.reader.kind.is_group() && one.is_throwaway());
+        let found = throwaway.find(|one| {
+            let observed = self.observed(&one.reader);
+            logs.clone().any(|(partition, log)| {
+                observed(partition) != Activity::Running && one.first_unread(partition, log).is_some()
+            })
+        });
+        found.map(|one| &one.reader)
+    }
+
+    fn observed<'a>(&'a self, reader: &Reader) -> impl Fn(i32) -> Activity + use<'a> {
+        let advancing = self.present.get(&(reader.kind, Arc::clone(&reader.name)));
+        move |partition| match advancing {
+            None => Activity::Stopped,
+            Some(partitions) if partitions.binary_search(&partition).is_ok() => Activity::Running,
+            Some(_) => Activity::Unseen,
+        }
+    }
+}
+
+impl CountedReader {
+    fn is_throwaway(&self) -> bool {
+        !self.required && self.reader.is_throwaway()
+    }
+
+    /// Its first unread offset of a partition with these offsets, if it has one.
+    pub(super) fn first_unread(&self, partition: i32, log: std::ops::Range<i64>) -> Option<i64> {
+        let next = self.counted_position(partition, log.end)?.next_offset(log.start);
+        (next < log.end).then_some(next)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::Activity::{Running, Stopped, Unseen};
-    use super::Membership::{Job, Left, Live};
     use super::*;
+    use crate::retention::counted_readers;
     use crate::units::MINUTE_MS;
 
-    /// Each step has the minute, the membership, whether the group has unread records, and whether it has advanced.
-    #[track_caller]
-    fn assert_steps(mut progress: GroupProgress, steps: &[(i64, Membership, bool, bool, Activity)]) {
-        for &(minute, membership, has_unread, has_advanced, expected) in steps {
-            let now_ms = minute * MINUTE_MS;
-            let seen = GroupSighting {
-                membership,
-                has_unread,
-                has_advanced,
-                advanced_ms: has_advanced.then_some(now_ms),
-            };
-            progress = progress.after(seen, now_ms);
-            assert_eq!(progress.activity(membership, now_ms), expected, "minute {minute}");
+    const UUID: &str = "0b6c1c0e-5f0a-4d0e-9c53-7a1f6f1d2e3b";
+
+    /// A reader at offset 4 of two partitions, which has advanced on the first.
+    fn observed(kind: ReaderKind, name: &str, has_left: bool) -> (Activities, Vec<CountedReader>) {
+        let readers = vec![Reader {
+            kind,
+            ..Reader::group(name, [PositionState::At(4); 2])
+        }];
+        let advancing = Advancing::from_iter([((kind, Arc::from(name)), vec![0])]);
+        let activities = Activities::new(&readers, &advancing, |_| has_left);
+        (activities, counted_readers(readers, &ReadersPolicy::default()))
+    }
+
+    #[test]
+    fn one_rule_holds_for_every_kind_of_reader_on_each_partition() {
+        for (kind, name, has_left, expected) in [
+            (ReaderKind::Group, "billing", false, [Running, Unseen]),
+            (ReaderKind::Group, "billing", true, [Stopped, Stopped]),
+            (ReaderKind::Share, "jobs", false, [Running, Unseen]),
+            (ReaderKind::Mirror, "dr", true, [Running, Unseen]),
+            (ReaderKind::Fetcher, "export@10.0.0.7", true, [Running, Unseen]),
+            (ReaderKind::Fetcher, "kowl@10.0.0.7", true, [Running, Running]),
+            (ReaderKind::Declared, "spark", true, [Running, Running]),
+            (ReaderKind::Group, UUID, true, [Running, Running]),
+        ] {
+            let (activities, counted) = observed(kind, name, has_left);
+            assert_eq!([0, 1].map(activities.of(&counted[0])), expected, "{name}");
         }
     }
 
     #[test]
-    fn a_group_that_has_stopped_runs_again_only_when_its_commit_advances() {
-        let steps = [
-            (0, Live, true, false, Running),
-            (1, Left, true, true, Stopped),
-            (2, Live, true, false, Stopped),
-            (3, Live, true, true, Running),
-            (4, Live, true, false, Running),
-        ];
-        assert_steps(GroupProgress::default(), &steps);
-        assert_steps(GroupProgress::RECALLED, &steps[2..]);
-    }
-
-    #[test]
-    fn restored_offsets_make_no_running_job_of_a_gone_group() {
-        let steps = [
-            (0, Left, true, false, Stopped),
-            (1, Job, true, false, Stopped),
-            (2, Job, true, true, Running),
-        ];
-        assert_steps(GroupProgress::default(), &steps);
-        assert_steps(GroupProgress::RECALLED, &[(0, Job, true, false, Unseen)]);
-    }
-
-    #[test]
-    fn a_group_that_left_with_nothing_to_read_runs_when_it_joins() {
-        let steps = [(0, Left, false, false, Stopped), (1, Live, true, false, Running)];
-        assert_steps(GroupProgress::default(), &steps);
-    }
-
-    #[test]
-    fn members_do_not_help_a_group_that_stands_before_unread_records_for_an_hour() {
-        let steps = [
-            (0, Live, false, false, Running),
-            (100, Live, true, false, Running),
-            (159, Live, true, false, Running),
-            (160, Live, true, false, Stopped),
-            (161, Live, true, true, Running),
-        ];
-        assert_steps(GroupProgress::default(), &steps);
-    }
-
-    #[test]
-    fn a_job_runs_while_it_is_seen_to_commit_or_its_next_record_is_young() {
-        let steps = [
-            (0, Job, true, false, Unseen),
-            (1, Job, true, true, Running),
-            (11, Job, true, false, Running),
-            (12, Job, true, false, Unseen),
-        ];
-        assert_steps(GroupProgress::default(), &steps);
+    fn the_age_of_the_next_record_decides_on_a_reader_that_was_not_seen_to_advance() {
         let ages = [Some(2 * MINUTE_MS), Some(11 * MINUTE_MS), None];
         assert_eq!(ages.map(|ms| Unseen.has_stopped(|| ms)), [false, true, true]);
+    }
+
+    #[test]
+    fn a_name_shortens_the_margin_only_where_the_group_is_behind_and_not_seen_to_run() {
+        for (name, ends, expected) in [
+            (UUID, [4, 9], true),
+            (UUID, [9, 4], false),
+            ("billing", [4, 9], false),
+        ] {
+            let (activities, counted) = observed(ReaderKind::Group, name, false);
+            let logs = (0..).zip(ends.map(|end| 0..end));
+            let found = activities.running_by_name(&counted, logs);
+            assert_eq!(found.is_some(), expected, "{name}, {ends:?}");
+        }
     }
 }

@@ -8,6 +8,7 @@
 //! partitions where only part of the change is safe. A pending change is checked again when its [`Watch`]
 //! reports it.
 mod activity;
+mod advances;
 mod blockers;
 mod clamp;
 mod compacted;
@@ -40,7 +41,8 @@ mod declared_tests;
 #[cfg(test)]
 mod future_tests;
 
-pub use activity::{Activities, Activity, GroupProgress, GroupSighting, Membership, STOPPED_MARGIN_MS};
+pub use activity::{Activities, Activity, Membership, STOPPED_MARGIN_MS};
+pub use advances::{AdvanceTime, Advances, Advancing};
 pub use clamp::{Clamped, EarlierClamp, Slowest, clamp, step};
 pub use compacted::{KeyRetention, KeyRetentionChange};
 pub use gaps::Gaps;

@@ -18,32 +18,22 @@ pub struct IdleReader<'a> {
 }
 
 impl Activities {
-    /// The readers among `counted` that are not known to run, with their activity.
-    pub fn not_running<'a>(&self, counted: &'a [CountedReader]) -> Vec<(&'a CountedReader, Activity)> {
-        let all = counted.iter().map(|one| (one, self.for_reader(one)));
-        all.filter(|(_, activity)| *activity != Activity::Running)
-            .collect()
-    }
-}
-
-impl<'a> IdleReader<'a> {
-    /// The `readers` that have not reached the end of a partition with these offsets, the slowest first.
-    pub fn on(
-        readers: &[(&'a CountedReader, Activity)],
+    /// The readers among `counted` that have not reached the end of a partition with these offsets, and are not known
+    /// to run there. The slowest is first.
+    pub fn idle_on<'a>(
+        &self,
+        counted: &'a [CountedReader],
         partition: i32,
         log: std::ops::Range<i64>,
-    ) -> Vec<Self> {
-        let idle = readers.iter().filter_map(|&(counted, activity)| {
-            let next = counted
-                .counted_position(partition, log.end)?
-                .next_offset(log.start);
-            (next < log.end).then_some(Self {
+    ) -> Vec<IdleReader<'a>> {
+        let behind = counted.iter().filter_map(|counted| {
+            Some(IdleReader {
+                next: counted.first_unread(partition, log.clone())?,
+                activity: self.of(counted)(partition),
                 reader: &counted.reader,
-                activity,
-                next,
             })
         });
-        let mut idle = Vec::from_iter(idle);
+        let mut idle = Vec::from_iter(behind.filter(|one| one.activity != Activity::Running));
         idle.sort_by_key(|one| one.next);
         idle
     }

@@ -1,6 +1,6 @@
 //! Readers whose name shows that somebody only inspects a topic. They count while the storage shows them, and are
 //! neither remembered nor reported once they have ended.
-use super::activity::{GroupSighting, Membership};
+use super::activity::Membership;
 use crate::contract::ReaderKind;
 use crate::names::matches;
 
@@ -66,11 +66,11 @@ pub enum Runs {
 
 impl Runs {
     #[must_use]
-    pub fn after(self, group: &str, seen: GroupSighting) -> Self {
-        match (self, seen.membership) {
+    pub fn after(self, group: &str, membership: Membership, has_advanced: bool) -> Self {
+        match (self, membership) {
             _ if !is_uuid(group) => Self::First,
             (Self::Again, _) | (Self::Ending | Self::Ended, Membership::Live) => Self::Again,
-            (Self::Ended, _) if seen.has_advanced => Self::Again,
+            (Self::Ended, _) if has_advanced => Self::Again,
             (Self::First, Membership::Left) => Self::Ending,
             (Self::First, _) => Self::First,
             (Self::Ending | Self::Ended, _) => Self::Ended,
@@ -100,13 +100,7 @@ mod tests {
             let runs = sightings
                 .iter()
                 .fold(Runs::First, |runs, &(membership, has_advanced)| {
-                    let seen = GroupSighting {
-                        membership,
-                        has_unread: true,
-                        has_advanced,
-                        advanced_ms: None,
-                    };
-                    runs.after(group, seen)
+                    runs.after(group, membership, has_advanced)
                 });
             assert_eq!(runs == Runs::Again, has_come_back, "{group}: {sightings:?}");
         }

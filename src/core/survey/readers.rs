@@ -122,6 +122,9 @@ pub struct PositionSurvey {
     /// Whether the reader has dropped out of view, and counts where it was last seen.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_gone: bool,
+    /// Whether the guard takes the reader for stopped here. Only the storage that has made the survey knows that.
+    #[serde(skip)]
+    pub activity: Activity,
     /// The transaction that is open at its next record.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub open_transaction: Option<OpenTransaction>,
@@ -257,9 +260,6 @@ pub struct ReaderSurvey {
     pub name: String,
     /// Whether the group has members, or commits that keep advancing; `None` for a reader that is no group.
     pub live: Option<bool>,
-    /// Whether the guard takes it for stopped. Only the storage that has made the survey knows that.
-    #[serde(skip)]
-    pub activity: Activity,
     /// State of the group as Kafka prints it, such as `Stable`; known on the engine only.
     pub state: Option<String>,
     /// The number of its members.
@@ -295,7 +295,6 @@ impl ReaderSurvey {
             kind,
             name: name.to_owned(),
             live: None,
-            activity: Activity::Running,
             state: None,
             members: 0,
             clients: Vec::new(),

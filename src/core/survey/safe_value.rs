@@ -73,7 +73,7 @@ pub fn safe_retention_ms(
                     let age_then_ms = || Some(age_ms.saturating_add(VALID_FOR_MS));
                     let margin_ms = match position.unread {
                         0 => headroom_ms,
-                        _ => reader.activity.margin_ms(policy, headroom_ms, age_then_ms),
+                        _ => position.activity.margin_ms(policy, headroom_ms, age_then_ms),
                     };
                     needed_ms = needed_ms.max(age_ms.saturating_add(margin_ms));
                     continue;

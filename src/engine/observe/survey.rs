@@ -105,7 +105,10 @@ pub(super) fn survey_readers(
     let activities = observer.readers.activities(topic);
     for counted in &counted {
         let mut reader = survey_reader(observer, topic, counted, query, now_ms);
-        reader.activity = activities.for_reader(counted);
+        let activity = activities.of(counted);
+        for position in &mut reader.positions {
+            position.activity = activity(position.partition);
+        }
         reader.required = counted.required;
         if expiring.contains(&counted.reader.name) {
             reader.expires_after_ms = Some(observer.readers.offsets_retention_ms);

@@ -80,10 +80,15 @@ impl TopicReaders {
     }
 
     fn observed_under(&self, topic: &TopicState, policy: &ReadersPolicy) -> Vec<Reader> {
-        let record = &topic.record;
-        let mut readers = self.groups.readers(&record.name, record.id, record.partitions);
+        let mut readers = self.as_stored(topic);
         cross_gaps(&mut readers, topic, policy);
         readers
+    }
+
+    /// The observed readers at the very offsets that they have committed or fetched.
+    fn as_stored(&self, topic: &TopicState) -> Vec<Reader> {
+        let record = &topic.record;
+        self.groups.readers(&record.name, record.id, record.partitions)
     }
 
     pub fn counted(&self, topic: &TopicState) -> Vec<CountedReader> {
@@ -163,10 +168,12 @@ impl TopicReaders {
         names
     }
 
-    /// Notes the commits of the groups on a topic.
+    /// Notes the positions of the readers of a topic.
     pub(crate) fn note_commits(&self, topic: &TopicState) {
         let groups = self.groups.groups_on(&topic.record.name);
-        self.commit_moves.note(topic, &groups, &*self.clock);
+        self.commit_moves.note_moves(topic, &groups, &*self.clock);
+        self.commit_moves
+            .note_advances(topic, &self.as_stored(topic), &*self.clock);
     }
 
     /// Whether the commits of a group without members keep advancing.
@@ -174,10 +181,11 @@ impl TopicReaders {
         self.commit_moves.is_moving(topic, group, &*self.clock)
     }
 
-    /// The activity of each group on a topic now.
+    /// The activity of each reader of a topic now.
     pub fn activities(&self, topic: &TopicState) -> Activities {
         let groups = self.groups.groups_on(&topic.record.name);
-        self.commit_moves.follow_groups(topic, &groups, &*self.clock)
+        self.commit_moves
+            .activities(topic, &self.as_stored(topic), &groups, &*self.clock)
     }
 }
 

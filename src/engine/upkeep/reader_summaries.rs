@@ -257,7 +257,7 @@ impl ReaderReports {
     pub fn refresh(&self) {
         let now = self.clock.monotonic();
         let topics = self.catalog.snapshot();
-        self.readers.commit_moves.retain(&topics);
+        self.readers.commit_moves.retain(&topics, &*self.clock);
         for name in self.summaries.due(now, &topics) {
             let Some(topic) = self.catalog.by_name(&name) else {
                 continue;

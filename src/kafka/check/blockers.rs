@@ -69,9 +69,10 @@ pub(crate) async fn describe_readers(
                 });
             }
         }
-        // The age of its next record decides whether a job has stopped.
-        let mut named = surveyed.counted().filter(|reader| reader.name == total.name);
-        if named.any(|reader| reader.activity == Activity::Unseen) {
+        // The age of its next record decides whether a reader that has not left has stopped.
+        let named = surveyed.counted().filter(|reader| reader.name == total.name);
+        let mut positions = named.flat_map(|reader| &reader.positions);
+        if positions.any(|position| position.activity == Activity::Unseen) {
             total.is_stopped &= Activity::Unseen.has_stopped(|| total.behind_ms);
         }
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures::{StreamExt as _, TryStreamExt as _};
 use tidemark_core::contract::ReadersPolicy;
-use tidemark_core::retention::{Activity, IdleReader, counted_readers};
+use tidemark_core::retention::{Activity, counted_readers};
 use tidemark_kafka_client::{ClusterClient, TopicPartition};
 
 use super::bounds::ReaderCheck;
@@ -45,9 +45,8 @@ pub(crate) async fn clamp_floor(
     let holds_ms = policy.headroom_ms.unwrap_or(settings.headroom_ms).max(reserve_ms);
     let readers = counted_readers(state.before_skips(state.readers(topic), topic, policy), policy);
     let numbers: Vec<i32> = metadata.partitions.keys().copied().collect();
-    let mut not_running = state.groups.activities(topic).not_running(&readers);
-    not_running.retain(|_| policy.stopped_margin_ms(holds_ms).is_some());
-    let (readers, not_running, failed) = (&readers, &not_running, &failed);
+    let may_stop = policy.stopped_margin_ms(holds_ms).map_or(&[][..], |_| &readers);
+    let (readers, activities, failed) = (&readers, &state.activities(topic), &failed);
     let partitions = futures::stream::iter(numbers).map(|partition| async move {
         let key = TopicPartition::new(topic, partition);
         let log = answer(&state.logs, &key).map_err(failed)?;
@@ -60,7 +59,7 @@ pub(crate) async fn clamp_floor(
         else {
             return Ok::<i64, PlanError>(0);
         };
-        let idle = IdleReader::on(not_running, partition, log.log_start..log.high_watermark);
+        let idle = activities.idle_on(may_stop, partition, log.log_start..log.high_watermark);
         // The reader with the longer margin comes later, and so replaces another at the same position.
         let mut slowest = BTreeMap::from([(slowest, Activity::Running)]);
         for activity in [Activity::Unseen, Activity::Stopped] {

@@ -12,13 +12,13 @@ impl ObservedChange<'_> {
         &self,
         prover: &Prover,
         partitions: &[CheckedPartition<'_>],
-        activity: impl Fn(ReaderKind, &str) -> Activity,
+        activity: impl Fn(ReaderKind, &str, i32) -> Activity,
     ) -> Option<ClosestReader> {
         ClosestReader::of(partitions.iter().filter_map(|checked| {
             let ((kind, name), (headroom_ms, limit)) =
                 (checked.slowest.as_ref()?, checked.outcome.time_left?);
             let has_unread = checked.outcome.slowest != Ok(Grounds::Both(Proof::NothingUnread));
-            // Only an age limit shows how old the next record is. Without it, a job that passes is taken to run.
+            // Only an age limit shows how old the next record is. Without it, a reader that passes is taken to run.
             let age_ms = prover
                 .change
                 .limits
@@ -34,7 +34,8 @@ impl ObservedChange<'_> {
                 is_endangered: has_unread
                     && is_short_headroom(headroom_ms, prover.change.limits.age_limit_ms),
                 live: self.is_live(*kind, name),
-                is_stopped: has_unread && activity(*kind, name).has_stopped(|| Some(age_ms)),
+                is_stopped: has_unread
+                    && activity(*kind, name, checked.log.bounds.partition).has_stopped(|| Some(age_ms)),
             })
         }))
     }

@@ -189,12 +189,23 @@ impl ObservedChange<'_> {
         let is_blocked = facts.ruling_on_readers().0 != Outcome::Applied;
         let found = &mut facts.readers;
         let counted = counted_readers(readers.to_vec(), self.policy);
-        let activities = self.state.groups.activities(self.topic);
-        let activity = |kind: ReaderKind, name: &str| activities.for_name(&counted, kind, name);
+        let activities = self.state.activities(self.topic);
+        let activity = |kind, name: &str, partition| activities.for_name(&counted, kind, name, partition);
         for reader in &mut found.listed {
             reader.live = self.is_live(reader.kind, &reader.name);
-            reader.is_stopped = activity(reader.kind, &reader.name).has_stopped(|| None);
+            let mut losses = found
+                .impact
+                .losses
+                .iter()
+                .filter(|loss| **loss.name == *reader.name);
+            reader.is_stopped =
+                losses.any(|loss| activity(reader.kind, &reader.name, loss.partition).has_stopped(|| None));
         }
+        let logs = projections
+            .iter()
+            .map(|one| (one.partition, one.log_start..one.high_watermark));
+        let group = activities.running_by_name(&counted, logs);
+        found.running_by_name = group.map(|group| (group.kind, group.name.to_string()));
         found.restores_table = self.state.groups.is_table_source(self.topic);
         found.closest = self.closest_reader(prover, partitions, activity);
         if let Some(limit) = prover

@@ -1,11 +1,11 @@
 //! A group that has read a transaction often commits the offset of its marker. If retention deletes that marker while the
 //! group has stopped, its commit is out of range at its next start, and `auto.offset.reset=latest` skips every record
 //! that has come since.
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tidemark_core::contract::{OnLoss, ReaderKind};
-use tidemark_core::retention::{Activity, CountedReader, Membership, PositionState, Reading};
+use tidemark_core::retention::{Activities, Activity, CountedReader, Membership, PositionState, Reading};
 use tidemark_core::telemetry::text;
 use tidemark_kafka_client::ClusterClient;
 
@@ -29,11 +29,10 @@ const MAX_UNDECIDED: usize = 4;
 const MAX_NAMED: usize = 100;
 
 /// A commit that the change may put below the log start, although it deletes no unread record. Its group is not known
-/// to run.
+/// to run on that partition.
 #[derive(Debug, Clone)]
 pub struct StrandedCommit {
     group: Arc<str>,
-    activity: Activity,
     /// Whether this partition shows that the group has stopped.
     has_stopped: bool,
     partition: i32,
@@ -60,7 +59,8 @@ impl ObservedChange<'_> {
     /// When the leader does not answer.
     pub(super) async fn stranded_commits<C: ClusterClient>(
         &self,
-        not_running: &[(&CountedReader, Activity)],
+        counted: &[CountedReader],
+        activities: &Activities,
         (prover, log): (&Prover, &ObservedLog),
         probe: &mut PartitionProbe<'_, C>,
     ) -> Result<Vec<StrandedCommit>, PlanError> {
@@ -73,15 +73,15 @@ impl ObservedChange<'_> {
         );
         // Such a group is checked where it may have skipped records, and has its commit elsewhere.
         let is_rewound = |group: &str| self.state.has_skipped(self.topic, group, partition);
-        let groups = not_running
-            .iter()
-            .filter_map(|(CountedReader { reader, .. }, activity)| {
-                let PositionState::At(next) = reader.position(partition).state else {
-                    return None;
-                };
-                (reader.kind == ReaderKind::Group && at_risk.contains(&next) && !is_rewound(&reader.name))
-                    .then_some((next, &reader.name, *activity))
-            });
+        let groups = counted.iter().filter_map(|counted| {
+            let reader = &counted.reader;
+            let PositionState::At(next) = reader.position(partition).state else {
+                return None;
+            };
+            (reader.kind == ReaderKind::Group && at_risk.contains(&next) && !is_rewound(&reader.name))
+                .then(|| (next, &reader.name, activities.of(counted)(partition)))
+        });
+        let groups = groups.filter(|(.., activity)| *activity != Activity::Running);
         let mut groups = Vec::from_iter(groups);
         groups.sort_by_key(|(next, ..)| *next);
         let (mut stranded, mut fetches) = (Vec::new(), 0);
@@ -91,7 +91,7 @@ impl ObservedChange<'_> {
             let has_left =
                 self.state.groups.membership(ReaderKind::Group, group, self.topic) == Membership::Left;
             if next > end {
-                // A job that has read a young record keeps up.
+                // A group that has read a young record keeps up.
                 let keeps_up = !has_left && !has_stopped_before(activity, batch, prover.now_ms);
                 if keeps_up || fetches == MAX_POSITIONS {
                     continue;
@@ -101,7 +101,6 @@ impl ObservedChange<'_> {
             }
             stranded.extend((end > next).then(|| StrandedCommit {
                 group: Arc::clone(group),
-                activity,
                 has_stopped: has_left || has_stopped_before(activity, batch, prover.now_ms),
                 partition,
                 commit: Reading::named(ReaderKind::Group, group, self.policy).commit_for(end),
@@ -119,15 +118,16 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
     pub(super) async fn describe_stranded(
         &self,
         counted: &[CountedReader],
+        activities: &Activities,
         partitions: &[CheckedPartition<'_>],
     ) -> Result<Option<String>, PlanError> {
         let stranded = Vec::from_iter(partitions.iter().flat_map(|checked| &checked.stranded));
         let mut stopped = stranded.iter().find(|one| one.has_stopped).map(|one| &one.group);
-        let undecided = BTreeMap::from_iter(stranded.iter().map(|one| (&one.group, one.activity)));
-        for (group, activity) in undecided.into_iter().take(MAX_UNDECIDED) {
+        let undecided = BTreeSet::from_iter(stranded.iter().map(|one| &one.group));
+        for group in undecided.into_iter().take(MAX_UNDECIDED) {
             if stopped.is_none()
                 && self
-                    .has_stopped_elsewhere(counted, partitions, group, activity)
+                    .has_stopped_elsewhere(counted, activities, partitions, group)
                     .await?
             {
                 stopped = Some(group);
@@ -151,27 +151,29 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
     async fn has_stopped_elsewhere(
         &self,
         counted: &[CountedReader],
+        activities: &Activities,
         partitions: &[CheckedPartition<'_>],
         group: &str,
-        activity: Activity,
     ) -> Result<bool, PlanError> {
-        let reader = counted
-            .iter()
-            .find(|one| one.reader.kind == ReaderKind::Group && *one.reader.name == *group);
+        let Some(reader) = counted.iter().find(|one| one.is_named(ReaderKind::Group, group)) else {
+            return Ok(false);
+        };
+        let activity = activities.of(reader);
         let others = partitions
             .iter()
             .filter(|checked| checked.stranded.iter().all(|one| *one.group != *group));
         let unread = Vec::from_iter(others.filter_map(|checked| {
             let bounds = checked.log.bounds;
-            let position = reader?.counted_position(bounds.partition, bounds.high_watermark)?;
+            let position = reader.counted_position(bounds.partition, bounds.high_watermark)?;
             let offsets = position.next_offset(bounds.log_start)..bounds.high_watermark;
-            (!offsets.is_empty()).then(|| (self.key(bounds.partition), offsets))
+            (!offsets.is_empty() && activity(bounds.partition) != Activity::Running)
+                .then(|| (self.key(bounds.partition), offsets))
         }));
         let mut found = next_batches(&FetchLimit::patient(self.client), unread.clone()).await;
         for (key, _) in unread {
             let next = found.remove(&key).unwrap_or(Ok(NextBatch::Unknown));
             let next = next.map_err(|error| PlanError::Topic(key.to_string(), error))?;
-            if has_stopped_before(activity, next, self.now_ms) {
+            if has_stopped_before(activity(key.partition), next, self.now_ms) {
                 return Ok(true);
             }
         }

@@ -3,7 +3,7 @@
 //! It costs one more search by time for each broker. One proof at the slowest stopped reader settles a partition.
 use std::collections::BTreeSet;
 
-use tidemark_core::retention::{Activity, CheckPeriod, CountedReader, IdleReader};
+use tidemark_core::retention::{Activities, Activity, CheckPeriod, CountedReader, IdleReader};
 use tidemark_kafka_client::{Answers, ClusterClient, ListedOffset, OffsetAt, TopicPartition};
 
 use super::partition::{PartitionCheck, PartitionOutcome};
@@ -15,9 +15,9 @@ use super::topic::TopicCheck;
 use super::unread::NextBatch;
 use crate::error::PlanError;
 
-/// The jobs of one partition whose next record is fetched for its age, the slowest first. The first that has stopped
+/// The readers of one partition whose next record is fetched for its age, the slowest first. The first that has stopped
 /// blocks the change; the others only complete the verdict.
-const MAX_JOBS: usize = 4;
+const MAX_UNSEEN: usize = 4;
 /// Bytes that are fetched for the figures of the stopped readers of one partition.
 const FIGURES_BYTES: i64 = 1 << 20;
 
@@ -25,7 +25,8 @@ const FIGURES_BYTES: i64 = 1 << 20;
 #[derive(Debug)]
 pub(super) struct StoppedCheck<'a> {
     pub prover: Prover,
-    readers: Vec<(&'a CountedReader, Activity)>,
+    counted: &'a [CountedReader],
+    activities: &'a Activities,
     /// The first record of each partition that the new `retention.ms` keeps for their safety margin.
     pub first_kept: Answers<TopicPartition, Option<ListedOffset>>,
 }
@@ -43,6 +44,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         &self,
         prover: &Prover,
         counted: &'a [CountedReader],
+        activities: &'a Activities,
     ) -> Option<StoppedCheck<'a>> {
         let observed = self.observed;
         // The verification of a change only looks for a reader that has moved back since the check.
@@ -57,17 +59,14 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             headroom_ms,
             ..*prover
         };
-        let readers = observed
-            .state
-            .groups
-            .activities(observed.topic)
-            .not_running(counted);
         let behind = observed
             .state
             .logs_of(observed.topic)
             .into_iter()
             .filter(|(partition, log)| {
-                !IdleReader::on(&readers, *partition, log.log_start..log.high_watermark).is_empty()
+                !activities
+                    .idle_on(counted, *partition, log.log_start..log.high_watermark)
+                    .is_empty()
             });
         let behind = Vec::from_iter(behind.map(|(partition, _)| self.key(partition)));
         if behind.is_empty() {
@@ -77,7 +76,8 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         Some(StoppedCheck {
             first_kept: offsets(self.client, &behind, cutoff).await,
             prover,
-            readers,
+            counted,
+            activities,
         })
     }
 }
@@ -94,8 +94,8 @@ impl<'a> StoppedCheck<'a> {
         budget: FetchBudget,
     ) -> Result<Option<StoppedOutcome<'a>>, PlanError> {
         let bounds = probe.log.bounds;
-        let idle = IdleReader::on(
-            &self.readers,
+        let idle = self.activities.idle_on(
+            self.counted,
             bounds.partition,
             bounds.log_start..bounds.high_watermark,
         );
@@ -121,7 +121,7 @@ impl<'a> StoppedCheck<'a> {
         check: &mut PartitionCheck<'_, C>,
         idle: Vec<IdleReader<'a>>,
     ) -> Result<Option<StoppedOutcome<'a>>, PlanError> {
-        let (mut readers, mut jobs) = (Vec::new(), 0);
+        let (mut readers, mut unseen) = (Vec::new(), 0);
         for one in idle {
             // Such a proof needs no record, and holds for all later positions too.
             if readers.is_empty() && check.is_safe_without_fetch(one.next) {
@@ -129,8 +129,8 @@ impl<'a> StoppedCheck<'a> {
             }
             let mut age_ms = None;
             if one.activity == Activity::Unseen {
-                jobs += 1;
-                if jobs > MAX_JOBS {
+                unseen += 1;
+                if unseen > MAX_UNSEEN {
                     continue;
                 }
                 match check.probe.peek(one.next).await? {

@@ -8,7 +8,7 @@ use tidemark_core::decision::{Facts, Unchecked, UnknownFact, for_forgotten_group
 use tidemark_core::min_age::{AgeLimits, MinAgeBreach};
 use tidemark_core::positions::SkippedOffsets;
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::{Activity, CountedReader, Reader, counted_readers, has_known_reader};
+use tidemark_core::retention::{Activities, CountedReader, Reader, counted_readers, has_known_reader};
 use tidemark_core::telemetry::defences::Defence;
 use tidemark_kafka_client::{ClusterClient, ClusterError, TopicMetadata};
 
@@ -86,7 +86,9 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         // The age of a record is that of its timestamp, whenever it has arrived.
         let young = self.declared(vec![young], &BTreeMap::new()).await?;
         let young = counted_readers(young, &ReadersPolicy::default());
-        let (partitions, _) = self.partitions(&self.prover(change), &young, None).await?;
+        let (partitions, _) = self
+            .partitions(&self.prover(change), &young, &Activities::default(), None)
+            .await?;
         let unproved = partitions.iter().find(|checked| checked.outcome.slowest.is_err());
         Ok(unproved.map(|checked| MinAgeBreach::Records {
             partition: checked.log.bounds.partition,
@@ -112,13 +114,12 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         &self,
         prover: &Prover,
         counted: &[CountedReader],
+        activities: &Activities,
         stopped: Option<&StoppedCheck<'r>>,
     ) -> Result<(Vec<CheckedPartition<'r>>, Option<ClusterError>), PlanError> {
         let (logs, size_error) = self.read_logs(prover).await?;
-        let activities = self.observed.state.groups.activities(self.observed.topic);
-        let not_running = &activities.not_running(counted);
         let partitions =
-            futures::stream::iter(logs).map(|log| self.partition(prover, counted, not_running, stopped, log));
+            futures::stream::iter(logs).map(|log| self.partition(prover, counted, activities, stopped, log));
         let checked = partitions.buffered(MAX_CONCURRENT_FETCHES).try_collect().await?;
         Ok((checked, size_error))
     }
@@ -133,13 +134,16 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         change.deletion |= policy.readers_from_start().next().is_some() && !self.observed.lowers_a_limit();
         let prover = &self.prover(change);
         let counted = counted_readers(readers.clone(), policy);
-        let stopped = Box::pin(self.stopped_check(prover, &counted)).await;
-        let (partitions, size_error) = self.partitions(prover, &counted, stopped.as_ref()).await?;
+        let activities = &state.activities(self.observed.topic);
+        let stopped = Box::pin(self.stopped_check(prover, &counted, activities)).await;
+        let (partitions, size_error) = self
+            .partitions(prover, &counted, activities, stopped.as_ref())
+            .await?;
         let mut facts = self
             .observed
             .lowering(prover, &readers, &partitions, size_error.as_ref());
         if facts.readers.impact.losses.is_empty() {
-            let why = Box::pin(self.describe_stranded(&counted, &partitions)).await?;
+            let why = Box::pin(self.describe_stranded(&counted, activities, &partitions)).await?;
             facts
                 .unknown
                 .extend(why.map(|why| UnknownFact::Because(Reason::SlowReader, why)));
@@ -216,7 +220,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         &self,
         prover: &Prover,
         counted: &[CountedReader],
-        not_running: &[(&CountedReader, Activity)],
+        activities: &Activities,
         stopped: Option<&StoppedCheck<'r>>,
         log: ObservedLog,
     ) -> Result<CheckedPartition<'r>, PlanError> {
@@ -277,7 +281,8 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
                 .transpose()?
                 .unwrap_or(log);
             let margin = (longer.map_or(prover, |longer| &longer.prover), &later);
-            stranded = Box::pin(observed.stranded_commits(not_running, margin, &mut check.probe)).await;
+            stranded =
+                Box::pin(observed.stranded_commits(counted, activities, margin, &mut check.probe)).await;
         }
         let PartitionProbe {
             survey,

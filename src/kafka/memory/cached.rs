@@ -51,7 +51,6 @@ impl CachedReaders {
             ..PolledTopic::at(topic, state, &self.policy.readers, now_ms)
         };
         let (readers, logs) = (state.groups.readers(topic, partitions), state.logs_of(topic));
-        let activities = self.positions.activities_in(poll.positions(&readers, &logs));
         let skipped = self
             .positions
             .skipped_in(&self.skipped, poll.positions(&readers, &logs))
@@ -81,7 +80,6 @@ impl CachedReaders {
             .inherited
             .extend((!inherited.is_empty()).then(|| (Arc::clone(topic), inherited)));
         state.groups.uncommitted.insert(Arc::clone(topic), groups);
-        state.groups.activities.insert(Arc::clone(topic), activities);
         state
             .groups
             .returned

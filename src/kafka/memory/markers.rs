@@ -323,7 +323,7 @@ impl TrailingMarkers {
                 one.is_out_of_range = reader.kind == ReaderKind::Group
                     && !one.is_gone
                     && one.unread > 0
-                    && reader.activity.has_stopped(|| one.behind_ms.or(Some(0)));
+                    && one.activity.has_stopped(|| one.behind_ms.or(Some(0)));
             }
         }
     }

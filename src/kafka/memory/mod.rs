@@ -383,7 +383,6 @@ impl TopicMemory {
         let positions = Arc::make_mut(&mut self.positions);
         positions.skip_deleted_markers(polled, &self.logs.markers);
         let found = positions.observe(polled);
-        positions.follow_uncommitted(self.uncommitted.groups(), polled);
         for ((group, cause), positions) in &found.vanished {
             let has_unread = |last: &LastPosition| {
                 let unread = log(last.partition).map(|log| log.end - last.unread..log.end);

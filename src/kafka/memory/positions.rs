@@ -10,7 +10,7 @@ use tidemark_core::contract::{ReaderKind, ReadersPolicy};
 use tidemark_core::positions::{
     KnownPosition, LogBounds, LostOffsets, NextExpiries, Sighting, SkippedOffsets,
 };
-use tidemark_core::retention::{Activities, GroupProgress, LastPosition, Reader, Reading, VanishCause};
+use tidemark_core::retention::{LastPosition, Reader, Reading, VanishCause};
 use tidemark_core::sorted_map::SortedMap;
 use tidemark_core::survey::TopicSurvey;
 use tidemark_kafka_client::TopicMetadata;
@@ -84,8 +84,6 @@ pub struct PositionNews {
 #[derive(Debug, Clone, Default)]
 pub struct LastPositions {
     groups: SortedMap<Arc<str>, GroupMemory>,
-    /// The progress of the groups that were assigned the topic and have never committed on it.
-    uncommitted: SortedMap<Arc<str>, GroupProgress>,
     /// By partition, the log start at the last poll of this process that had it.
     starts: SortedMap<i32, i64>,
     /// By partition, the last high watermark that is known.
@@ -306,22 +304,6 @@ impl LastPositions {
         unshown.collect()
     }
 
-    /// The activity of each group that a poll shows which is not taken in.
-    pub(crate) fn activities_in(&self, poll: PolledPositions<'_>) -> Activities {
-        let logs = self.bounds_of(poll);
-        let shown = groups_by_name(poll.readers).into_iter().map(|(name, reader)| {
-            let seen = self.group_poll(name, Some(reader), poll, &logs);
-            let progress = self.progress_after(&seen);
-            (
-                Arc::clone(name),
-                progress.activity(seen.membership(), poll.now_ms),
-            )
-        });
-        Activities {
-            by_group: shown.collect(),
-        }
-    }
-
     /// The groups with a UUID for a name that were seen to run more than once.
     pub(crate) fn returned(&self) -> impl Iterator<Item = Arc<str>> {
         let returned = self.groups.iter().filter(|(_, group)| group.has_come_back());
@@ -470,35 +452,6 @@ impl LastPositions {
             KnownPosition::Released { unread, .. } => Some(unread.end),
             _ => self.ends.get(&partition).copied(),
         }
-    }
-
-    /// The progress of a group with this poll, also of one that has no position.
-    fn progress_after(&self, poll: &GroupPoll<'_>) -> GroupProgress {
-        match self.groups.get(poll.name) {
-            Some(group) => group.progress_after(poll),
-            None => {
-                let progress = self.uncommitted.get(poll.name).copied().unwrap_or_default();
-                progress.after(GroupMemory::default().sighting(poll), poll.topic.now_ms)
-            }
-        }
-    }
-
-    /// Takes a poll in for these `groups`, which have never committed. One that has crashed may join and crash again.
-    pub(crate) fn follow_uncommitted<'a>(
-        &mut self,
-        groups: impl Iterator<Item = &'a str>,
-        poll: PolledPositions<'_>,
-    ) {
-        let groups = Vec::from_iter(groups.map(Arc::<str>::from));
-        if groups.is_empty() {
-            return self.uncommitted.clear();
-        }
-        let (shown, logs) = (groups_by_name(poll.readers), self.bounds_of(poll));
-        let followed = groups.iter().map(|name| {
-            let seen = self.group_poll(name, shown.get(name).copied(), poll, &logs);
-            (Arc::clone(name), self.progress_after(&seen))
-        });
-        self.uncommitted = followed.collect();
     }
 
     /// What `group` may skip, if a poll shows it. Its members may commit the partitions one by one, and long after they

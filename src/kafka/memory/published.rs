@@ -3,9 +3,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tidemark_core::contract::ReadersPolicy;
-use tidemark_core::positions::UncommittedReaders;
+use tidemark_core::positions::{SkippedOffsets, UncommittedReaders};
 use tidemark_core::remembered::{GroupTimes, Remembered};
-use tidemark_core::retention::{CLOCK_TOLERANCE_MS, Reader, STOPPED_MARGIN_MS};
+use tidemark_core::retention::{CLOCK_TOLERANCE_MS, Reader};
 use tidemark_core::survey::ManagedBy;
 use tidemark_log::fs::checkpoints::format_id;
 
@@ -185,7 +185,7 @@ fn uncommitted_readers(entry: &TopicEntry, now_ms: i64) -> UncommittedReaders {
 pub(crate) fn has_expiring_readers(entry: &TopicEntry, now_ms: i64) -> bool {
     let mut skipped = entry.readers.skipped.iter();
     !uncommitted_readers(entry, now_ms).0.is_empty()
-        || skipped.any(|one| now_ms.saturating_sub(one.at_ms) < STOPPED_MARGIN_MS)
+        || skipped.any(|one| now_ms.saturating_sub(one.at_ms) < SkippedOffsets::COUNT_FOR_MS)
 }
 
 impl TopicMemory {

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use tidemark_core::contract::ReaderKind;
 use tidemark_core::positions::{KnownPosition, SkippedOffsets};
-use tidemark_core::retention::{Activities, Position, PositionState, Reader};
+use tidemark_core::retention::{Advancing, Position, PositionState, Reader};
 use tidemark_core::sorted_map::SortedMap;
 use tidemark_core::state_topics::restores_table;
 use tidemark_core::survey::ReaderSurvey;
@@ -114,10 +114,10 @@ pub struct ClusterGroups {
     changelogs: BTreeSet<Arc<str>>,
     /// By topic, when its records arrived, where that is remembered. Declared readers are located by it.
     pub(crate) arrivals: BTreeMap<Arc<str>, Arrivals>,
+    /// By topic, where its groups and mirrors have advanced lately, by this poll and the client's earlier ones.
+    pub(super) advancing: BTreeMap<Arc<str>, Advancing>,
     /// By topic whose readers are remembered, those that count where the cluster does not show them.
     pub(crate) gone: BTreeMap<Arc<str>, Vec<Reader>>,
-    /// By such a topic, the activities of its groups by this poll and the earlier ones.
-    pub(crate) activities: BTreeMap<Arc<str>, Activities>,
     /// By such a topic, the groups that were assigned it and have never committed on it.
     pub(crate) uncommitted: BTreeMap<Arc<str>, BTreeSet<String>>,
     /// By such a topic, the groups with a UUID for a name that were seen to run more than once.

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidemark_core::retention::CommitMoves;
+use tidemark_core::retention::{AdvanceTime, Advances, Advancing, CommitMoves, Reader};
 use tidemark_kafka_client::{ClusterClient, TopicPartition};
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -55,6 +55,7 @@ struct TopicSamples {
     samples: VecDeque<GrowthSample>,
     /// By partition: when it was stored, and the leader epoch that it was fetched in.
     surveys: HashMap<i32, (Instant, i32, LogSamples)>,
+    advances: Advances,
 }
 
 /// The high watermarks of a topic at one moment.
@@ -112,6 +113,17 @@ impl LogMemory {
         {
             samples.remove(earlier + 1);
         }
+    }
+
+    /// Where the readers of a topic have advanced lately. `polled` has all of them as they were read just now.
+    pub(super) fn advancing(&self, topic: &Arc<str>, id: Uuid, polled: Option<&[Reader]>) -> Advancing {
+        let now_ms = i64::try_from(self.uptime().as_millis()).unwrap_or(i64::MAX);
+        let mut topics = self.topics.lock();
+        let advances = &mut topics.entry(topic, id).advances;
+        if let Some(readers) = polled {
+            advances.observe(readers, AdvanceTime::Polled, now_ms);
+        }
+        advances.advancing(now_ms)
     }
 
     /// The samples of the last ten minutes, the oldest first.

@@ -47,7 +47,7 @@ pub fn topic(state: &ClusterState, name: &Arc<str>, policy: &ReadersPolicy) -> T
         ignored: Vec::new(),
         ..state.marking_published(name, policy).into_owned()
     };
-    let activities = state.groups.activities(name);
+    let activities = state.activities(name);
     let readers = counted_readers(state.readers(name), &nobody_ignored)
         .into_iter()
         .map(|counted| {
@@ -56,11 +56,13 @@ pub fn topic(state: &ClusterState, name: &Arc<str>, policy: &ReadersPolicy) -> T
                 Role::Ignored(pattern) => policy.ignored.get(pattern),
                 Role::Required | Role::Counted => None,
             };
+            let activity = activities.of(&counted);
             let positions = topic
                 .partitions
                 .iter()
                 .filter_map(|partition| position(&counted, partition))
                 .map(|mut position| {
+                    position.activity = activity(position.partition);
                     let key = TopicPartition::new(name, position.partition);
                     let reported = state.groups.share_lag(&reader.name, &key);
                     if let (ReaderKind::Share, Some(lag), Some(reported)) =
@@ -83,7 +85,6 @@ pub fn topic(state: &ClusterState, name: &Arc<str>, policy: &ReadersPolicy) -> T
                 members,
                 clients,
                 live: is_group.then(|| state.groups.is_live(&reader.name).unwrap_or(false)),
-                activity: activities.for_reader(&counted),
                 has_come_back: reader.has_come_back,
                 required: counted.required,
                 is_published: counted.is_published,

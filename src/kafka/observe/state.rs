@@ -139,7 +139,7 @@ impl ClusterState {
             }
             groups.settle_shares(&logs);
             Box::pin(mirrors.compare_with_logs(client, &logs)).await;
-            return Ok(Self {
+            let mut state = Self {
                 cluster,
                 groups,
                 mirrors,
@@ -149,7 +149,11 @@ impl ClusterState {
                 published: Published::default(),
                 verdicts: Arc::default(),
                 may_have_transactions: true,
-            });
+            };
+            if let Some(memory) = memory {
+                state.find_advances(memory);
+            }
+            return Ok(state);
         }
     }
 

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use futures::StreamExt as _;
 use tidemark_core::contract::{DesiredTopic, OnLoss, Outcome, ReaderKind, ReadersPolicy};
 use tidemark_core::keys::RETENTION_MS;
-use tidemark_core::retention::{Activity, STOPPED_MARGIN_MS};
+use tidemark_core::positions::SkippedOffsets;
+use tidemark_core::retention::Activity;
 use tidemark_core::survey::{
     NoSafeValue, PartitionSurvey, PositionSurvey, RetentionAdvice, Survey, TopicSurvey, TrimAdvice,
     safe_retention_ms,
@@ -46,7 +47,7 @@ pub(crate) fn lowest_safe_ms(
             text::name(&skipped.group),
             skipped.partition,
             skipped.next,
-            show_duration_ms(STOPPED_MARGIN_MS)
+            show_duration_ms(SkippedOffsets::COUNT_FOR_MS)
         )));
     }
     let brokers = state.metadata(&topic.name).map(|metadata| metadata.brokers());
@@ -79,10 +80,11 @@ fn may_strand_commit(topic: &TopicSurvey) -> bool {
     };
     let mut groups = topic.counted().filter(|reader| reader.kind == ReaderKind::Group);
     groups.any(|group| {
-        let waits =
-            |one: &PositionSurvey| one.unread > 0 && group.activity.has_stopped(|| one.expiring_age_ms());
-        (group.activity == Activity::Stopped || group.positions.iter().any(waits))
-            && group.positions.iter().any(has_gaps)
+        let has_stopped = |one: &PositionSurvey| {
+            one.activity == Activity::Stopped
+                || (one.unread > 0 && one.activity.has_stopped(|| one.expiring_age_ms()))
+        };
+        group.positions.iter().any(has_stopped) && group.positions.iter().any(has_gaps)
     })
 }
 

@@ -225,7 +225,7 @@ pub struct Readers {
     pub on_loss: Option<OnLoss>,
 
     /// How long records that are unread when a change is checked must survive after it; in milliseconds or
-    /// with a unit: 10m. The default is the check interval, and a day for a reader that has stopped.
+    /// with a unit: 10m. The default is the check interval, and 23 hours for a reader that has stopped.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::headroom")]
     pub headroom: Option<ConfigValue>,

@@ -3,8 +3,9 @@
 use tidemark_core::contract::{OnLoss, ReadersPolicy, WhenNone};
 use tidemark_core::decision::shorter_min_age;
 use tidemark_core::names::matches;
+use tidemark_core::retention::STOPPED_MARGIN_MS;
 use tidemark_core::telemetry::text::{name, shortened};
-use tidemark_core::units::{DAY_MS, HOUR_MS, show_duration_ms};
+use tidemark_core::units::{HOUR_MS, show_duration_ms};
 
 use super::kafka_cluster::KafkaClusterSpec;
 use super::reader_rules::{TopicDefaults, TopicRule};
@@ -115,11 +116,11 @@ fn weaker(was: &ReadersPolicy, is: &ReadersPolicy) -> Vec<String> {
     clauses
 }
 
-/// The default margin is minutes for a reader that runs, and a day for one that has stopped.
+/// The default margin is minutes for a reader that runs, and 23 hours for one that has stopped.
 fn shorter_headroom(before_ms: Option<i64>, after_ms: Option<i64>) -> Option<String> {
     let is_shorter = match (before_ms, after_ms) {
         (Some(before_ms), Some(after_ms)) => after_ms < before_ms,
-        (None, Some(after_ms)) => after_ms < DAY_MS,
+        (None, Some(after_ms)) => after_ms < STOPPED_MARGIN_MS,
         (Some(before_ms), None) => before_ms >= HOUR_MS,
         (None, None) => false,
     };

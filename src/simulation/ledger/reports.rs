@@ -120,11 +120,15 @@ impl Owed {
 }
 
 impl Reports {
-    /// The times at which a group has committed since `since_ms`; `None` if a coordinator has ever served a former commit
-    /// of it, whose end looks like a commit too.
-    pub(super) fn commit_times(&self, group: &str, since_ms: i64) -> Option<BTreeSet<i64>> {
-        let commits = self
-            .commits
+    /// The times at which a group has committed on these partitions since `since_ms`; `None` if a coordinator has ever
+    /// served a former commit of it, whose end looks like a commit too.
+    pub(super) fn commit_times(
+        &self,
+        group: &str,
+        partitions: std::ops::Range<usize>,
+        since_ms: i64,
+    ) -> Option<BTreeSet<i64>> {
+        let commits = self.commits[partitions]
             .iter()
             .filter_map(|commits| commits.get(group))
             .flatten();

@@ -50,7 +50,7 @@ pub async fn the_settings_from_before_return(orders: &Orders) {
         Reason::Clamped
     );
     poll().await;
-    assert!((72 * HOUR..74 * HOUR).contains(&orders.retention_ms().await));
+    assert!((71 * HOUR..73 * HOUR).contains(&orders.retention_ms().await));
     desired
         .config
         .insert(POLICY.to_owned(), "compact,delete".to_owned());

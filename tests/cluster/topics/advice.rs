@@ -103,7 +103,7 @@ pub fn has_the_value_that_frees_what_it_says(site: &Site) {
     assert_eq!(
         lines(&table)[1..3],
         [
-            "days 10.9 KiB 30d billing, 3d behind 26d 23h 97h ≥5.9 KiB ≥6.9 KiB after 3d 11d -",
+            "days 10.9 KiB 30d billing, 3d behind 26d 23h 96h ≥5.9 KiB ≥6.9 KiB after 3d 11d -",
             "archive 19.9 KiB unlimited no readers - - - - state -",
         ]
     );
@@ -130,7 +130,7 @@ pub fn has_the_value_that_frees_what_it_says(site: &Site) {
     let lower = ConfigEdit {
         name: "retention.ms".to_owned(),
         operation: ConfigOperation::Set,
-        value: Some((97 * HOUR).to_string()),
+        value: Some((96 * HOUR).to_string()),
     };
     site.runtime
         .block_on(site.client.alter_topic("days", &[lower], false))

@@ -61,7 +61,7 @@ pub fn counts_lowered_defaults_and_every_loss(site: &Site) {
         });
     };
     until_metric("retention_limit_seconds", None, 30.0 * 86_400.0);
-    until_metric("lowest_safe_retention_seconds", None, 217.0 * 3_600.0);
+    until_metric("lowest_safe_retention_seconds", None, 216.0 * 3_600.0);
     until_metric("topic_size_bytes", None, size / 11.0 * 9.0);
     until_metric("reader_lost_records_total", Some("early"), 0.0);
     until_metric("reader_lost_records_total", Some("ledger"), 0.0);

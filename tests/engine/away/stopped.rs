@@ -1,7 +1,7 @@
-//! Without `readers.headroom`, a reader that has stopped keeps its unread records for a day.
+//! Without `readers.headroom`, a reader that has stopped keeps its unread records for 23 hours.
 use std::time::Duration;
 
-use tidemark_core::contract::{OnLoss, Outcome, Verdict};
+use tidemark_core::contract::{OnLoss, Outcome, Verdict, WarningKind};
 use tidemark_core::storage::Storage as _;
 use tidemark_core::telemetry::clock::Clock as _;
 
@@ -49,9 +49,9 @@ async fn a_group_whose_members_have_left_blocks_a_limit_that_leaves_it_less_than
     read_and_leave(&scene, 4).await;
     let verdict = assert_plan(&scene, &keep(20 * HOUR), Outcome::Refused).await;
     for words in [
-        "6 unread records (4-9) would be deleted within 1d",
+        "6 unread records (4-9) would be deleted within 23h",
         "group billing would have at most 20h left",
-        "choose at least retention.ms 25h",
+        "choose at least retention.ms 1d",
         "readers.headroom",
     ] {
         assert!(verdict.message.contains(words), "{}", verdict.message);
@@ -89,6 +89,7 @@ async fn a_group_whose_members_have_left_blocks_a_limit_that_leaves_it_less_than
 async fn the_block_ends_with_a_commit_and_not_with_a_member() {
     let mut scene = scene(4 * DAY).await;
     read_and_leave(&scene, 4).await;
+    scene.clock.advance_ms(11 * MINUTE);
     scene
         .apply_expecting("t", &keep(99 * HOUR), Outcome::Refused, "SlowReader")
         .await;
@@ -105,7 +106,6 @@ async fn restoring_the_offsets_of_a_gone_group_does_not_end_its_block() {
     let mut scene = scene(MINUTE).await;
     read_and_leave(&scene, 10).await;
     scene.clock.advance_ms(8 * DAY);
-    // The group is gone before the first record that it lacks, which is therefore young.
     eventually("the offsets to expire", async || {
         scene.clock.advance_ms(MINUTE / 2);
         let metrics = scene.metrics().await;
@@ -118,7 +118,7 @@ async fn restoring_the_offsets_of_a_gone_group_does_not_end_its_block() {
             .ok_or("they are there")
     })
     .await;
-    scene.segment("t", 0, 10, scene.clock.wall_ms()).await;
+    scene.segment("t", 0, 10, scene.clock.wall_ms() - HOUR).await;
     assert_plan(&scene, &keep(20 * HOUR), Outcome::Refused).await;
     scene.kafka.commit("billing", "t", 0, 10).await.unwrap();
     assert_plan(&scene, &keep(20 * HOUR), Outcome::Refused).await;
@@ -159,6 +159,38 @@ async fn a_job_has_stopped_once_its_last_advance_and_its_next_record_are_ten_min
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_group_runs_only_on_the_partitions_where_it_advances() {
+    let mut scene = Scene::with(|config| config.check_interval = Duration::from_secs(300)).await;
+    scene.apply("t", &keep(14 * DAY).partitions(2)).await;
+    for partition in 0..2 {
+        scene.segment("t", partition, 10, T - HOUR).await;
+        scene.kafka.commit("flink", "t", partition, 4).await.unwrap();
+    }
+    let lower = keep(6 * HOUR).partitions(2);
+    assert_plan(&scene, &lower, Outcome::Applied).await;
+    scene.clock.advance_ms(11 * MINUTE);
+    for (partition, outcome) in [(0, Outcome::Refused), (1, Outcome::Applied)] {
+        scene.kafka.commit("flink", "t", partition, 5).await.unwrap();
+        assert_plan(&scene, &lower, outcome).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_verdict_says_when_the_name_of_a_group_has_shortened_its_margin() {
+    let mut scene = scene(HOUR).await;
+    let group = "0b6c1c0e-5f0a-4d0e-9c53-7a1f6f1d2e3b";
+    scene.kafka.commit(group, "t", 0, 4).await.unwrap();
+    for is_said in [false, true] {
+        let verdict = assert_plan(&scene, &keep(6 * HOUR), Outcome::Applied).await;
+        assert_eq!(
+            verdict.warning_kinds.contains(&WarningKind::ThrowawayMargin),
+            is_said
+        );
+        scene.clock.advance_ms(11 * MINUTE);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_clamp_leaves_a_stopped_group_a_day() {
     let mut scene = scene(4 * DAY).await;
     read_and_leave(&scene, 4).await;
@@ -168,7 +200,7 @@ async fn a_clamp_leaves_a_stopped_group_a_day() {
         .await;
     let in_force = scene.observe("t").await.in_force;
     let clamp_ms: i64 = in_force.value_on(0, "retention.ms").unwrap().parse().unwrap();
-    assert_eq!(clamp_ms / HOUR, 5 * 24);
+    assert_eq!(clamp_ms / HOUR, 4 * 24 + 23);
 }
 
 /// The state of the reader that blocks a limit of half an hour, and the warning on one of 90 minutes with a short margin.
@@ -211,6 +243,7 @@ async fn a_plan_calls_a_group_with_a_member_stopped_until_its_commit_advances() 
     let scene = scene(HOUR).await;
     read_and_leave(&scene, 4).await;
     assert_eq!(words(&scene).await.0, "stopped");
+    scene.clock.advance_ms(11 * MINUTE);
     let mut member = join(&scene).await;
     assert_eq!(words(&scene).await.0, "stopped");
     assert_eq!(member.commit(0, 5).await, 0);

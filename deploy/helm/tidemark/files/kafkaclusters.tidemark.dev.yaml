@@ -130,7 +130,7 @@ spec:
                     - name
                     x-kubernetes-list-type: map
                   headroom:
-                    description: 'How long records that are unread when a change is checked must survive after it; in milliseconds or with a unit: 10m. The default is the check interval, and a day for a reader that has stopped.'
+                    description: 'How long records that are unread when a change is checked must survive after it; in milliseconds or with a unit: 10m. The default is the check interval, and 23 hours for a reader that has stopped.'
                     maxLength: 24
                     minimum: 0.0
                     x-kubernetes-int-or-string: true
@@ -241,7 +241,7 @@ spec:
                           - name
                           x-kubernetes-list-type: map
                         headroom:
-                          description: 'How long records that are unread when a change is checked must survive after it; in milliseconds or with a unit: 10m. The default is the check interval, and a day for a reader that has stopped.'
+                          description: 'How long records that are unread when a change is checked must survive after it; in milliseconds or with a unit: 10m. The default is the check interval, and 23 hours for a reader that has stopped.'
                           maxLength: 24
                           minimum: 0.0
                           x-kubernetes-int-or-string: true

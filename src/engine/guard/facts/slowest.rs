@@ -18,6 +18,12 @@ impl ProposedChange<'_> {
         };
         let closest = ClosestReader::of((0..self.logs.record.partitions).filter_map(on));
         facts.closest = closest;
+        let logs = (0..self.logs.record.partitions).filter_map(|partition| {
+            self.logs
+                .view(partition, |view| (partition, view.log_start..view.log_end))
+        });
+        let group = self.activities.running_by_name(&counted, logs);
+        facts.running_by_name = group.map(|group| (group.kind, group.name.to_string()));
     }
 
     /// `None` unless the partition is lowered, and has a reader that may not stop for ever.
@@ -43,7 +49,9 @@ impl ProposedChange<'_> {
             limit,
         }));
         let (headroom_ms, limit) = data.time_left(view, position, self.period.now_ms)?;
-        let activity = self.activities.for_name(readers, reader.kind, &reader.name);
+        let activity = self
+            .activities
+            .for_name(readers, reader.kind, &reader.name, partition);
         Some(ClosestReader {
             kind: reader.kind,
             name: reader.name.to_string(),

@@ -23,9 +23,10 @@ impl ProposedChange<'_> {
             return;
         };
         let counted = counted_readers(self.readers.to_vec(), self.policy);
-        let readers = self.activities.not_running(&counted);
         for one in projections {
-            let idle = IdleReader::on(&readers, one.partition, one.log_start..one.log_end);
+            let idle = self
+                .activities
+                .idle_on(&counted, one.partition, one.log_start..one.log_end);
             if !idle.is_empty() {
                 let lag_ms = compaction.age_limit_ms(one.partition);
                 one.stopped = self.stopped_on(one.partition, idle, period, lag_ms);
@@ -40,7 +41,10 @@ impl ProposedChange<'_> {
         }
         let counted = counted_readers(self.readers.to_vec(), self.policy);
         for total in &mut facts.listed {
-            let activity = self.activities.for_name(&counted, total.kind, &total.name);
+            let activity = |partition| {
+                self.activities
+                    .for_name(&counted, total.kind, &total.name, partition)
+            };
             let losses = facts
                 .impact
                 .losses
@@ -48,7 +52,7 @@ impl ProposedChange<'_> {
                 .filter(|loss| **loss.name == *total.name);
             total.is_stopped = losses
                 .take(ReaderTotal::MAX_AGED_PARTITIONS)
-                .any(|loss| activity.has_stopped(|| self.age_ms(loss.partition, loss.from)));
+                .any(|loss| activity(loss.partition).has_stopped(|| self.age_ms(loss.partition, loss.from)));
         }
     }
 

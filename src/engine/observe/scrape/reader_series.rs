@@ -113,15 +113,15 @@ impl ReadersScraped {
             for counted in readers.counted(topic) {
                 let on = |log| ReaderSeries::for_partition(readers, topic, &name, log, &counted, now_ms);
                 let of_reader: Vec<ReaderSeries> = topic.logs().filter_map(|(_, log)| on(log)).collect();
+                let activity = activities.of(&counted);
                 let lagging = of_reader.iter().filter(|one| one.lag != Some(0));
                 let safe_ms = lagging.filter_map(|one| {
                     let log = topic.log(one.partition)?;
                     let lowest_ms =
                         |at_ms| log.with_pass_view(at_ms, |view| view.lowest_safe_retention_ms(one.next));
                     // A scrape reads no record, so the age of its segment stands in for that of the next one.
-                    let margin_ms = activities
-                        .for_reader(&counted)
-                        .margin_ms(policy, running_ms, || lowest_ms(now_ms));
+                    let margin_ms =
+                        activity(one.partition).margin_ms(policy, running_ms, || lowest_ms(now_ms));
                     lowest_ms(now_ms.saturating_add(margin_ms))
                 });
                 // No limit is safe for a reader from the start.

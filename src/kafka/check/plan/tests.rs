@@ -187,11 +187,12 @@ async fn markers_are_no_unread_data() {
 }
 
 #[tokio::test]
-async fn the_marker_at_the_commit_of_a_job_stays_once_its_next_record_has_waited_ten_minutes() {
+async fn the_marker_at_the_commit_of_a_group_stays_once_its_next_record_has_waited_ten_minutes() {
     for (assigned, minutes, expected) in [
         (false, 11, Outcome::Refused),
         (false, 2, Outcome::Applied),
-        (true, 11, Outcome::Applied),
+        (true, 11, Outcome::Refused),
+        (true, 2, Outcome::Applied),
     ] {
         for headroom_ms in [None, Some(0)] {
             let timestamps = vec![NOW - 100 * HOUR, -1, NOW - minutes * 60_000];

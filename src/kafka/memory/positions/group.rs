@@ -12,7 +12,7 @@ use tidemark_core::positions::{
     KnownPosition, LogBounds, NextExpiries, Sighting, is_followed, outlasts_its_offsets, step, widen,
 };
 use tidemark_core::retention::{
-    GroupProgress, GroupSighting, LastPosition, Membership, PositionState, Reader, Reading, Runs, VanishCause,
+    Activity, LastPosition, Membership, PositionState, Reader, Reading, Runs, VanishCause,
 };
 use tidemark_core::sorted_map::SortedMap;
 
@@ -31,26 +31,14 @@ pub(super) enum Source {
     PartialStore,
 }
 
-/// Whether a group reads on.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) enum Activity {
-    #[default]
-    Reading,
-    StandingSince(i64),
-    Stopped,
-    /// It never had members and has read everything, so it may have ended or be waiting for records.
-    IdleSince(i64),
-    /// It has been so for long enough to be stored.
-    Idle,
-}
-
 #[derive(Debug, Clone, Default)]
 pub(super) struct GroupMemory {
     pub positions: SortedMap<i32, KnownPosition>,
     pub source: Source,
+    /// Of all its partitions together. A group that does not run is stored, because its offsets may expire.
     pub activity: Activity,
-    /// It decides on the safety margin of the group, while `activity` decides when the group is stored.
-    pub progress: GroupProgress,
+    /// The activity that it gets if its commits go on standing still, and since when they have, ms.
+    pub standstill: Option<(Activity, i64)>,
     pub runs: Runs,
     /// If it was gone and is back, the partitions with unread offsets on which it has yet to commit.
     pub returning: BTreeMap<i32, UnreadAtReturn>,
@@ -114,24 +102,13 @@ impl GroupPoll<'_> {
             None => Membership::Left,
         }
     }
-
-    /// A group that is gone, or a log that is unknown, may have unread records.
-    fn may_have_unread(&self) -> bool {
-        let Some(group) = self.shown else { return true };
-        (0..).zip(&group.positions).any(|(partition, position)| {
-            let log = self
-                .logs
-                .get(&partition)
-                .map_or(0..i64::MAX, |log| log.start..log.end);
-            position.state.may_have_unread(self.reading, log)
-        })
-    }
 }
 
 impl GroupMemory {
     pub fn observe(&mut self, poll: &GroupPoll<'_>, news: &mut PositionNews) {
-        self.progress = self.progress_after(poll);
-        self.runs = self.runs.after(poll.name, self.sighting(poll));
+        self.runs = self
+            .runs
+            .after(poll.name, poll.membership(), self.has_advanced(poll));
         let has_commit = poll.has_commit();
         let is_lasting = self.is_lasting(poll.name, poll.topic.policy);
         let source = std::mem::take(&mut self.source);
@@ -211,7 +188,7 @@ impl GroupMemory {
         (self.last_seen_ms, self.is_inherited) = (Some(poll.topic.now_ms), false);
         self.is_job = poll.topic.groups.only_commits(poll.name)
             || (0..poll.topic.partitions()).any(|partition| poll.lacks(partition));
-        self.activity = self.activity_after(poll, has_moved);
+        self.note_activity(poll, has_moved);
     }
 
     /// Returns the positions whose commit has gone. A partition whose log is unknown waits for a later poll.
@@ -302,39 +279,24 @@ impl GroupMemory {
         })
     }
 
-    /// A group has stopped if its members have left and it has records to read. One of the two is enough once its commits
-    /// have stood still for a while.
-    fn activity_after(&self, poll: &GroupPoll<'_>, has_moved: bool) -> Activity {
-        let PolledPositions {
-            groups,
-            topic,
-            now_ms,
-            ..
-        } = poll.topic;
-        let has_unread = self.has_unread(poll);
-        let (is_subscribed, only_commits) = (
-            groups.is_subscribed(poll.name, topic),
-            groups.only_commits(poll.name),
-        );
-        if only_commits && !is_subscribed && !has_unread {
-            let wait_ms = idle_after_ms(poll.topic.offsets_retention_ms);
-            return match self.activity {
-                _ if has_moved => Activity::IdleSince(now_ms),
-                Activity::Reading | Activity::StandingSince(_) => Activity::IdleSince(now_ms),
-                Activity::IdleSince(since_ms) if (0..wait_ms).contains(&(now_ms - since_ms)) => self.activity,
-                Activity::IdleSince(_) | Activity::Idle | Activity::Stopped => Activity::Idle,
-            };
-        }
-        let is_left = !is_subscribed && !only_commits;
-        let wait_ms = stopped_after_ms(poll.topic.offsets_retention_ms);
-        match self.activity {
-            _ if has_unread && is_left => Activity::Stopped,
-            _ if !has_unread && !is_left => Activity::Reading,
-            _ if has_moved => Activity::StandingSince(now_ms),
-            Activity::Reading | Activity::IdleSince(_) => Activity::StandingSince(now_ms),
-            Activity::StandingSince(since_ms) if (0..wait_ms).contains(&(now_ms - since_ms)) => self.activity,
-            Activity::StandingSince(_) | Activity::Stopped | Activity::Idle => Activity::Stopped,
-        }
+    /// A group whose members have left before unread records is stored at once, and any other that may have stopped
+    /// once its commits have stood still for a while. A job that has read everything may just be waiting for records.
+    fn note_activity(&mut self, poll: &GroupPoll<'_>, has_moved: bool) {
+        let (now_ms, kept_ms) = (poll.topic.now_ms, poll.topic.offsets_retention_ms);
+        let (next, wait_ms) = match (poll.membership(), self.has_unread(poll)) {
+            (Membership::Live, false) => (Activity::Running, 0),
+            (Membership::Left, true) => (Activity::Stopped, 0),
+            (Membership::Job, false) => (Activity::Unseen, idle_after_ms(kept_ms)),
+            _ => (Activity::Stopped, stopped_after_ms(kept_ms)),
+        };
+        let since_ms = match self.standstill {
+            Some((awaited, since_ms)) if awaited == next && !has_moved => since_ms,
+            _ => now_ms,
+        };
+        let is_due = !(0..wait_ms).contains(&(now_ms - since_ms));
+        let stays = self.activity != Activity::Running && !has_moved;
+        self.activity = if is_due || stays { next } else { Activity::Running };
+        self.standstill = Some((next, since_ms));
     }
 
     /// A job could not choose a partition that is added, and will find it at its next start. Only this poll shows
@@ -474,13 +436,9 @@ impl GroupMemory {
         is_followed(name, self.has_come_back(), policy)
     }
 
-    /// Its progress with a poll that its positions have not taken in yet.
-    pub(crate) fn progress_after(&self, poll: &GroupPoll<'_>) -> GroupProgress {
-        self.progress.after(self.sighting(poll), poll.topic.now_ms)
-    }
-
-    pub fn sighting(&self, poll: &GroupPoll<'_>) -> GroupSighting {
-        let has_advanced = poll.logs.keys().any(|partition| {
+    /// Whether a poll that its positions have not taken in yet shows a later commit.
+    fn has_advanced(&self, poll: &GroupPoll<'_>) -> bool {
+        poll.logs.keys().any(|partition| {
             let shown = poll.shown.map(|group| group.position(*partition).state);
             shown.and_then(Sighting::from_commit).is_some_and(|(_, offset)| {
                 match self.positions.get(partition) {
@@ -489,14 +447,7 @@ impl GroupMemory {
                     Some(known) => poll.reading.next_offset(offset) > *known.next(poll.reading).end(),
                 }
             })
-        });
-        GroupSighting {
-            membership: poll.membership(),
-            has_unread: poll.may_have_unread(),
-            has_advanced,
-            // The commit may be as old as the poll before, which may have been long ago.
-            advanced_ms: poll.former_poll_ms.filter(|_| has_advanced),
-        }
+        })
     }
 }
 

@@ -6,18 +6,18 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use tidemark_core::contract::{ReaderKind, ReadersPolicy};
+use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::positions::KnownPosition;
 use tidemark_core::remembered::{
     CommitState, GroupPartitions, GroupTimes, MOST_STORED_POSITIONS, PositionBounds, Remembered,
     RememberedPosition,
 };
-use tidemark_core::retention::{GroupProgress, Reading, Runs};
+use tidemark_core::retention::{Activity, Reading, Runs};
 use tidemark_core::sorted_map::SortedMap;
 use tidemark_core::telemetry::defences::Defence;
 use tidemark_core::telemetry::text::ranges;
 
-use super::group::{Activity, GroupMemory, NO_COMMIT, Source};
+use super::group::{GroupMemory, NO_COMMIT, Source};
 use super::{LastPositions, OTHER_GROUPS, counts, reading};
 
 /// The most bytes of JSON in a list of positions, the bytes of one beside its group, and those of its spread.
@@ -99,7 +99,7 @@ impl LastPositions {
             positions: SortedMap::new(),
             source: Source::Store,
             activity: Activity::Stopped,
-            progress: GroupProgress::RECALLED,
+            standstill: None,
             runs: match times.get(name).is_some_and(|times| times.has_come_back) {
                 true => Runs::Again,
                 false => Runs::First,
@@ -112,14 +112,6 @@ impl LastPositions {
                 .and_then(|times| times.last_seen_ms.or(times.committed_after_ms)),
             renewed_after_ms: times.get(name).and_then(|times| times.renewed_after_ms),
         };
-        for reader in stored
-            .uncommitted
-            .iter()
-            .filter(|one| one.kind == ReaderKind::Group)
-        {
-            let progress = self.uncommitted.entry(reader.name.as_str().into());
-            progress.or_insert(GroupProgress::RECALLED);
-        }
         let (mut groups, mut last_partition) = (BTreeMap::new(), None);
         for row in stored_rows(stored).take(MAX_RESTORED) {
             let group = groups.entry(row.group).or_insert_with(|| restored(row.group));
@@ -189,7 +181,7 @@ impl LastPositions {
             .iter()
             .filter(|(name, group)| counts(name, policy) || group.awaits_partition())
         {
-            let has_stopped = matches!(group.activity, Activity::Stopped | Activity::Idle);
+            let has_stopped = group.activity != Activity::Running;
             let is_lasting = group.is_lasting(name, policy);
             let is_stored = is_lasting
                 && (has_stopped || is_wanted(name) || group.awaits_partition() || group.has_come_back());

@@ -1,4 +1,5 @@
 //! Who reads the topic, and which of them count, by the words of the manual.
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -7,13 +8,13 @@ use tidemark_core::contract::ReadersPolicy;
 use super::log::Log;
 use super::objections::Certainty;
 use crate::engine::clients::JOB;
-use crate::engine::{GROUPS, HOUR_MS, MAX_PARTITIONS, MINUTE_MS};
+use crate::engine::{GROUPS, MAX_PARTITIONS, MINUTE_MS};
 use crate::log::DAY_MS;
 
 const OFFSETS_RETENTION_MS: i64 = 7 * DAY_MS;
 const FETCH_RETENTION_MS: i64 = 10 * MINUTE_MS;
-/// A job has stopped if its next record is older than this, and its commits have not advanced for as long.
-const JOB_PAUSE_MS: i64 = 10 * MINUTE_MS;
+/// A reader has stopped on a partition if its next record is older than this, and it has not advanced there for as long.
+const PAUSE_MS: i64 = 10 * MINUTE_MS;
 
 /// Its offsets are the engine's, as are those of a [`Fetch`].
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -50,6 +51,8 @@ pub struct Counted {
     pub has_expired: bool,
     /// How sure it is that the reader has stopped; `None` if it runs, or never has the longer safety margin.
     pub has_stopped: Option<Certainty>,
+    /// Whether it runs only because it has advanced, which a restart forgets.
+    pub runs_by_advance: bool,
 }
 
 /// What a group had not read of a partition when its offset expired or was deleted.
@@ -69,9 +72,9 @@ pub struct Fetch {
 #[derive(Debug, Default)]
 pub struct Readers {
     groups: BTreeMap<&'static str, Group>,
-    /// By group, the highest sum that its offsets have had, and when a commit last raised that. The engine only samples
-    /// the offsets, so it may miss any other advance.
-    furthest: BTreeMap<&'static str, (i64, i64)>,
+    /// By group and partition, the highest offset so far, and when the present commit raised it to that. The engine only
+    /// samples the offsets, so it may miss any other advance.
+    furthest: BTreeMap<(&'static str, usize), (i64, Option<i64>)>,
     /// By partition, the last fetch of the consumer without a group, and when its ten minutes began.
     fetches: BTreeMap<usize, (Fetch, i64)>,
     /// Its last fetches, once it has blocked a change.
@@ -111,6 +114,10 @@ fn is_overtaken(log: &Log, next: i64) -> bool {
     log.place(next).is_some_and(|next| next < log.start)
 }
 
+fn is_old(log: &Log, next: i64, now_ms: i64) -> bool {
+    next < log.end() && now_ms - log.record(next).timestamp_ms > PAUSE_MS
+}
+
 impl Group {
     fn commits(&self) -> impl Iterator<Item = (usize, i64)> + use<> {
         (0..)
@@ -119,14 +126,6 @@ impl Group {
                 Position::Committed(offset) => Some((partition, offset)),
                 _ => None,
             })
-    }
-
-    fn sum_of_offsets(&self) -> i64 {
-        let offsets = self.positions.iter().filter_map(|position| match position {
-            Position::Committed(offset) | Position::Expired(Some(offset)) => Some(*offset),
-            _ => None,
-        });
-        offsets.fold(0, i64::saturating_add)
     }
 
     fn has_not_begun(&self, partition: usize) -> bool {
@@ -158,24 +157,24 @@ impl Readers {
     ) -> BTreeMap<usize, i64> {
         let group = self.groups.entry(name).or_default();
         group.committed_ms = now_ms;
-        if let Some((sum, _)) = self.furthest.get_mut(name) {
-            *sum = group.sum_of_offsets().max(*sum);
-        }
         group.first_partitions = Some(partitions.min(group.first_partitions.unwrap_or(partitions)));
         for (partition, offset) in offsets {
+            let furthest = self.furthest.entry((name, *partition)).or_default();
+            if let Position::Committed(former) | Position::Expired(Some(former)) = group.positions[*partition]
+            {
+                furthest.0 = former.max(furthest.0);
+            }
+            match offset.cmp(&furthest.0) {
+                Ordering::Greater => *furthest = (*offset, Some(now_ms)),
+                Ordering::Equal => {}
+                Ordering::Less => furthest.1 = None,
+            }
             group.positions[*partition] = Position::Committed(*offset);
             let ended = self
                 .vanished
                 .iter_mut()
                 .filter(|gone| (gone.group, gone.partition) == (name, *partition));
             ended.for_each(|gone| gone.unread.end = 0);
-        }
-        let (sum, furthest) = (
-            group.sum_of_offsets(),
-            self.furthest.entry(name).or_insert((-1, now_ms)),
-        );
-        if sum > furthest.0 {
-            *furthest = (sum, now_ms);
         }
         group.commits().collect()
     }
@@ -212,6 +211,7 @@ impl Readers {
     }
 
     pub fn restart(&mut self, now_ms: i64) {
+        self.furthest.values_mut().for_each(|(_, at_ms)| *at_ms = None);
         self.fetches = self
             .fetches(now_ms)
             .map(|(partition, fetch)| (partition, (fetch, now_ms)))
@@ -219,6 +219,7 @@ impl Readers {
     }
 
     pub fn end_topic(&mut self, now_ms: i64) {
+        self.furthest.clear();
         self.fetches.clear();
         self.remembered.clear();
         self.vanished.clear();
@@ -335,10 +336,12 @@ impl Readers {
             is_lasting: false,
             has_expired: false,
             has_stopped: match self.remembered.is_empty() {
-                true => None,
+                true => is_old(&logs[partition], within(&logs[partition], fetch.offset), now_ms)
+                    .then_some(Certainty::Possible),
                 false if is_in_view => Some(Certainty::Possible),
                 false => Some(Certainty::Certain),
             },
+            runs_by_advance: false,
         });
         let mut counted = Vec::from_iter(fetches);
         for (partition, log) in logs.iter().enumerate() {
@@ -358,6 +361,7 @@ impl Readers {
                 is_lasting: true,
                 has_expired: false,
                 has_stopped: None,
+                runs_by_advance: false,
             }));
         }
         counted
@@ -389,6 +393,7 @@ impl Readers {
             }
             Position::Expired(_) | Position::Absent => return None,
         };
+        let has_stopped = self.has_stopped(name, (partition, log), next, now_ms);
         Some(Counted {
             name: name.to_owned(),
             partition,
@@ -396,14 +401,19 @@ impl Readers {
             is_named: is_required,
             is_lasting: !is_throw_away,
             has_expired,
-            has_stopped: self
-                .has_stopped(name, log, next, now_ms)
-                .filter(|_| !is_throw_away),
+            has_stopped: has_stopped.filter(|_| !is_throw_away),
+            runs_by_advance: !is_throw_away && has_stopped.is_none() && is_old(log, next, now_ms),
         })
     }
 
     /// The groups have no members, so they are jobs until their offsets expire.
-    fn has_stopped(&self, name: &str, log: &Log, next: i64, now_ms: i64) -> Option<Certainty> {
+    fn has_stopped(
+        &self,
+        name: &str,
+        (partition, log): (usize, &Log),
+        next: i64,
+        now_ms: i64,
+    ) -> Option<Certainty> {
         let Some(group) = self
             .groups
             .get(name)
@@ -420,12 +430,19 @@ impl Readers {
                 false => Certainty::Certain,
             });
         };
-        let is_old = next < log.end() && now_ms - log.record(next).timestamp_ms > JOB_PAUSE_MS;
-        let stands_ms = now_ms - self.furthest[name].1;
-        if is_old && now_ms - group.committed_ms > 2 * JOB_PAUSE_MS {
+        let advanced_ms = self
+            .furthest
+            .get(&(name, partition))
+            .and_then(|(_, at_ms)| *at_ms);
+        let is_in_log =
+            matches!(group.positions[partition], Position::Committed(offset) if log.place(offset).is_some());
+        if !is_old(log, next, now_ms) || (is_in_log && advanced_ms.is_some_and(|ms| now_ms - ms <= PAUSE_MS))
+        {
+            None
+        } else if now_ms - group.committed_ms > 2 * PAUSE_MS {
             Some(Certainty::Certain)
         } else {
-            ((is_old && stands_ms > JOB_PAUSE_MS) || stands_ms >= HOUR_MS).then_some(Certainty::Possible)
+            Some(Certainty::Possible)
         }
     }
 }

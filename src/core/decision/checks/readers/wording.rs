@@ -165,6 +165,7 @@ fn warnings(facts: &Facts) -> Vec<Warning> {
         }),
         (deletes && impact.losses.are_all_gone && impact.losses.is_empty())
             .then_some(Warning::AllReadersGone),
+        margin_by_name(facts),
         impact.short_stop.map(|(partition, stop)| Warning::ShortStop {
             partition,
             ms: stop.ms,
@@ -176,6 +177,16 @@ fn warnings(facts: &Facts) -> Vec<Warning> {
             .then_some(Warning::ThousandthOfRetention),
     ];
     all.into_iter().flatten().collect()
+}
+
+/// The warning where a lowering passes that leaves less than the margin of a stopped reader, and a group lacks that
+/// margin only because of its name.
+fn margin_by_name(facts: &Facts) -> Option<Warning> {
+    let readers = &facts.readers;
+    let (kind, name) = readers.running_by_name.clone()?;
+    let is_short = readers.closest.as_ref()?.headroom_ms < STOPPED_MARGIN_MS;
+    (is_short && facts.policy.headroom_ms.is_none() && readers.impact.losses.is_empty())
+        .then_some(Warning::ThrowawayMargin { kind, name })
 }
 
 /// With `cleans_sooner`, some of a loss may come by compaction.
