@@ -1,6 +1,7 @@
 //! The plan of a whole desired state on a Kafka cluster: the rules of the spec, the brokers' own validation and
 //! the guard's check, as one verdict. The command line, the operator and the console all ask here.
 mod trim;
+mod watch;
 
 use std::sync::Arc;
 
@@ -24,7 +25,9 @@ use tidemark_kafka_client::{
 use tidemark_log::fs::checkpoints::format_id;
 use tidemark_protocol::admin::{ConfigEdit, NewTopic};
 use tidemark_protocol::error_code::ErrorCode;
+use tokio::time::Instant;
 
+pub use self::watch::{AdvanceWatch, WatchProgress};
 use crate::check::blockers::describe_readers;
 use crate::check::plan::{gather, mark_clamped, verdict_on};
 use crate::edits::edits;
@@ -187,6 +190,8 @@ pub struct TopicPlanner<'a, C> {
     pub state: &'a ClusterState,
     /// The time of the check, ms since 1970.
     pub now_ms: i64,
+    /// That of a command. A process that polls has seen the readers already, and never waits.
+    pub watch: Option<&'a AdvanceWatch>,
 }
 
 impl<C: ClusterClient> TopicPlanner<'_, C> {
@@ -431,13 +436,24 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         policy: &ReadersPolicy,
     ) -> Result<Facts, PlanError> {
         let gathered = gather(self.client, self.state, (topic, change), policy, self.now_ms);
-        let mut facts = Box::pin(gathered).await?;
+        let (began, mut facts) = (Instant::now(), Box::pin(gathered).await?);
+        let (mut watched, mut polls, mut now_ms) = (None::<Arc<ClusterState>>, 0, self.now_ms);
+        while let Some(watch) = self.watch
+            && let state = watched.as_deref().unwrap_or(self.state)
+            && let Some(later) = Box::pin(watch.later_poll(self.client, state, &facts, &mut polls)).await
+        {
+            let elapsed_ms = i64::try_from(began.elapsed().as_millis()).unwrap_or(i64::MAX);
+            now_ms = self.now_ms.saturating_add(elapsed_ms);
+            facts = Box::pin(gather(self.client, &later, (topic, change), policy, now_ms)).await?;
+            watched = Some(later);
+        }
+        let state: &ClusterState = watched.as_deref().unwrap_or(self.state);
         if matches!(change, CheckedChange::Proposed(_)) {
-            count_whole_segments(self.client, self.state, topic, self.now_ms, &mut facts).await;
+            count_whole_segments(self.client, state, topic, now_ms, &mut facts).await;
         }
         let listed = &facts.readers.listed;
         if listed.iter().all(|reader| reader.behind_ms.is_none()) {
-            Box::pin(describe_readers(self.client, self.state, &mut facts, self.now_ms)).await;
+            Box::pin(describe_readers(self.client, state, &mut facts, now_ms)).await;
         }
         Ok(facts)
     }

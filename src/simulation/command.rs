@@ -9,7 +9,7 @@ use tidemark_core::telemetry::clock::Clock as _;
 use tidemark_kafka::ClusterState;
 use tidemark_kafka::TopicRecord;
 use tidemark_kafka::manage::once::{ChangeEnd, OnceManager, OneChange, TrimEnd};
-use tidemark_kafka::planned::{KnownSpec, TopicPlanner};
+use tidemark_kafka::planned::{AdvanceWatch, KnownSpec, TopicPlanner};
 use tidemark_log::fs::checkpoints::format_id;
 use tokio_util::sync::CancellationToken;
 
@@ -79,12 +79,18 @@ impl Command {
 
     /// What its plan says of these overrides, or of its trim without any.
     pub async fn verdict(&self, config: Option<Overrides>) -> Verdict {
+        self.verdict_with(config, None).await
+    }
+
+    /// The same with the `watch` that a command has, during which time passes.
+    pub async fn verdict_with(&self, config: Option<Overrides>, watch: Option<&AdvanceWatch>) -> Verdict {
         let (client, topic) = (self.manager.client(), Arc::from(TOPICS[self.topic]));
         let state = ClusterState::observe(client, Some(&[Arc::clone(&topic)].into())).await;
         let planner = TopicPlanner {
             client,
             state: &state.unwrap(),
             now_ms: self.host.wall_ms(),
+            watch,
         };
         let desired = config.map_or_else(|| self.trimmed(), |config| self.desired(config));
         planner

@@ -92,7 +92,8 @@ impl Start {
             command.pre_exec(die_with_parent);
         }
         // Whichever program it is, it may start a `tidemark` whose failpoints the test arms.
-        command.env("FAILPOINTS", "");
+        // Most groups of tests only commit once, and a command would watch each of them for 70 s.
+        command.env("FAILPOINTS", "kafka::watch=return");
         command.envs(self.env.iter().map(|(key, value)| (key, value)));
         if let Some(directory) = &self.directory {
             command.current_dir(directory);

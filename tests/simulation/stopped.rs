@@ -1,7 +1,11 @@
 //! Without `readers.headroom`, a reader that has stopped keeps its unread records for 23 hours.
+use std::sync::mpsc;
+use std::time::Duration;
+
 use tidemark_core::contract::{OnLoss, Outcome, Verdict, WarningKind};
 use tidemark_core::storage::inspect::InspectStorage as _;
 use tidemark_core::survey::SurveyQuery;
+use tidemark_kafka::planned::AdvanceWatch;
 use tidemark_simulation::cluster::ORDERS;
 use tidemark_simulation::hidden::{Copied, MIRROR};
 use tidemark_simulation::log::{DAY_MS, RETENTION_MS};
@@ -357,4 +361,72 @@ fn a_plan_calls_a_job_stopped_only_if_it_would_get_the_margin_of_a_day() {
             assert_eq!(verdict.closest_reader.unwrap().is_stopped, state == "stopped");
         });
     }
+}
+
+/// What a command that watches says of this `retention.ms` while `billing` commits on each of `partitions` after 25 s,
+/// and how often it has reported progress, which it does every ten seconds.
+async fn watched_plan(simulation: &Simulation, retention_ms: i64, partitions: &[usize]) -> (Outcome, usize) {
+    let command = simulation.command(ORDERS, days(14)).unwrap();
+    let config = [(RETENTION_MS.to_owned(), retention_ms.to_string())];
+    let (report, reports) = mpsc::channel();
+    let watch = AdvanceWatch::new(move |progress| report.send(progress).unwrap());
+    let commits = async {
+        tokio::time::sleep(Duration::from_secs(25)).await;
+        for partition in partitions {
+            simulation
+                .world()
+                .commit(&["billing".into()], *partition, 5, true);
+        }
+    };
+    let (verdict, ()) = tokio::join!(command.verdict_with(Some(config.into()), Some(&watch)), commits);
+    (verdict.verdict, reports.try_iter().count())
+}
+
+#[test]
+fn a_command_watches_a_reader_until_it_has_advanced_on_each_partition() {
+    for membership in [Membership::None, Membership::Classic] {
+        for (partitions, expected) in [
+            (&[0, 1][..], (Outcome::Applied, 3)),
+            (&[0], (Outcome::Refused, 7)),
+            (&[], (Outcome::Refused, 7)),
+        ] {
+            play(membership, 24 * MINUTE_MS, async |simulation| {
+                if membership == Membership::Classic {
+                    join(simulation);
+                }
+                assert_eq!(watched_plan(simulation, 12 * HOUR_MS, partitions).await, expected);
+            });
+        }
+    }
+}
+
+#[test]
+fn a_command_does_not_watch_where_an_advance_would_not_decide() {
+    for (membership, retention_ms, outcome) in [
+        (Membership::None, 2 * DAY_MS, Outcome::Applied),
+        (Membership::None, 10 * MINUTE_MS, Outcome::Refused),
+        (Membership::Classic, 12 * HOUR_MS, Outcome::Refused),
+    ] {
+        play(membership, 24 * MINUTE_MS, async |simulation| {
+            assert_eq!(watched_plan(simulation, retention_ms, &[]).await, (outcome, 0));
+        });
+    }
+}
+
+#[test]
+fn a_command_applies_what_it_has_planned_by_a_watch() {
+    play(Membership::None, 24 * MINUTE_MS, async |simulation| {
+        simulation.kill();
+        let command = simulation.command(ORDERS, days(1)).unwrap();
+        let mut config = command.former.clone();
+        config.insert(RETENTION_MS.to_owned(), (12 * HOUR_MS).to_string());
+        let watch = AdvanceWatch::new(drop);
+        let commits = async {
+            tokio::time::sleep(Duration::from_secs(5)).await;
+            commit(simulation, "billing", 5);
+        };
+        tokio::join!(command.verdict_with(Some(config.clone()), Some(&watch)), commits);
+        command.change(config).await;
+        assert_eq!(setting(simulation, RETENTION_MS), Some(12 * HOUR_MS));
+    });
 }

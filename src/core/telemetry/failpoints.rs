@@ -10,6 +10,13 @@ pub fn fail_point(_name: &str) {
     fail::fail_point!(_name);
 }
 
+/// Whether a test has armed the point `name` with `return`, so as to skip what follows it.
+pub fn skips(_name: &str) -> bool {
+    #[cfg(any(debug_assertions, feature = "failpoints"))]
+    fail::fail_point!(_name, |_| true);
+    false
+}
+
 /// Arms the points that `FAILPOINTS` names, which a test holds from the first moment on.
 pub fn arm_from_environment() {
     // Dropping the scenario would disarm them.

@@ -442,6 +442,7 @@ impl InspectStorage for Manager {
                 client,
                 state,
                 now_ms,
+                watch: None,
             };
             let mut verdict = planner
                 .plan(topic, KnownSpec::of(&self.cluster.declared().get(topic)), desired)

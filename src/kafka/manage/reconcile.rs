@@ -192,6 +192,7 @@ impl Manager {
             client: self.cluster.client(),
             state: &state,
             now_ms: self.cluster.now_ms(),
+            watch: None,
         };
         let record = copy
             .cloned()

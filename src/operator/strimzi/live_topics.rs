@@ -92,6 +92,7 @@ impl<'a> LiveTopics<'a> {
             client: self.storage.client(),
             state: &self.state,
             now_ms: self.clock.wall_ms(),
+            watch: None,
         }
     }
 

@@ -9,7 +9,9 @@ use tidemark_core::keys::TopicKey;
 use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules;
 use tidemark_core::telemetry::clock::{Clock, SystemClock};
-use tidemark_kafka::planned::{Applier, KnownSpec, TopicPlanner, is_missing, replicas};
+use tidemark_kafka::planned::{
+    AdvanceWatch, Applier, KnownSpec, TopicPlanner, WatchProgress, is_missing, replicas,
+};
 use tidemark_kafka::register::Register;
 use tidemark_kafka::{
     ClusterState, FallbackRisk, PlanError, TopicRecord, describe_broker, describe_topic, overrides,
@@ -23,18 +25,20 @@ use super::defaults::BrokerDefaults;
 use super::planner::Planner;
 use super::reader_flags::GivenReaders;
 use super::settings::SettingsPlanner;
+use crate::output;
 use crate::plan::declared::{Declared, EarlierVersion, Origin, Resets, TopicPresence};
 use crate::plan::input::PlanItem;
 
 /// The check itself does not say this, because it counts such groups where a process remembers them.
 pub(crate) const EXPIRED_GROUPS: &str = "With --kafka, groups whose offsets have expired are not checked";
 
-/// One poll of a cluster.
+/// One poll of a cluster, and further ones where a verdict depends on whether a reader advances.
 pub struct ClusterPlanner<'a, C> {
     client: &'a C,
     state: ClusterState,
     /// What would apply a Topic.
     applier: Applier,
+    watch: AdvanceWatch,
 }
 
 impl<'a, C: ClusterClient> ClusterPlanner<'a, C> {
@@ -60,6 +64,7 @@ impl<'a, C: ClusterClient> ClusterPlanner<'a, C> {
             client,
             state,
             applier: Applier::Manager,
+            watch: AdvanceWatch::new(show_watch),
         })
     }
 
@@ -122,8 +127,19 @@ impl<'a, C: ClusterClient> ClusterPlanner<'a, C> {
             client: self.client,
             state: &self.state,
             now_ms: SystemClock::new().wall_ms(),
+            watch: Some(&self.watch),
         }
     }
+}
+
+/// Also without a terminal, because a log should say why a command takes a minute.
+fn show_watch(progress: WatchProgress) {
+    output::note(&format!(
+        "{}: watching whether {} advances, for at most {}s more",
+        progress.topic,
+        progress.kind.named(&progress.name),
+        progress.left.as_millis().div_ceil(1_000)
+    ));
 }
 
 fn version(manifest: &Declared) -> ManifestVersion<'_> {
