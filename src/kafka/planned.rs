@@ -298,6 +298,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         };
         let edits = edits(&before, &after);
         let mut policy = desired.readers.clone();
+        policy.is_unwatched = !self.will_be_watched(topic, known, desired);
         policy.history.awaits_reader |= known.record.awaits_reader(&desired.config);
         let acceptances = &known.record.remembered.acceptances;
         if acceptances.unspent(desired.accept_loss.as_deref()).is_some() {
@@ -362,6 +363,13 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         }
         Box::pin(self.add_trim_and_max_age(&mut verdict, (topic, &edits), (desired, known))).await?;
         Ok(review.planned(verdict))
+    }
+
+    /// Whether a manager will apply the change, and watch the readers afterwards. A command knows only of those that run.
+    fn will_be_watched(&self, topic: &str, known: KnownSpec<'_>, desired: &DesiredTopic) -> bool {
+        let has_resource = desired.owner.is_some() || known.record.owner().is_some();
+        let is_own = self.watch.is_none() && has_resource;
+        known.applier != Applier::Other && (is_own || self.state.published.is_watched(topic))
     }
 
     /// The warning where `policy` ignores readers that are only remembered. The syncs of a mirror stay on the cluster.

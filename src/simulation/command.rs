@@ -63,6 +63,7 @@ impl Command {
             config,
             readers: ReadersPolicy {
                 ignored: Vec::from_iter(ignored),
+                is_unwatched: true,
                 ..self.terms.policy()
             },
             ..DesiredTopic::default()

@@ -82,6 +82,7 @@ fn a_group_whose_members_have_left_blocks_a_limit_that_leaves_it_less_than_a_day
         );
 
         simulation.world().catch_up("billing", ORDERS);
+        join(simulation);
         assert_outcome(&plan(simulation, 7 * MINUTE_MS).await, Outcome::Applied);
     });
 }
@@ -248,6 +249,7 @@ fn a_mirror_blocks_like_a_group_until_it_advances() {
 fn a_verdict_says_when_the_name_of_a_group_has_shortened_its_margin() {
     play(Membership::Classic, HOUR_MS, async |simulation| {
         simulation.world().catch_up("billing", ORDERS);
+        join(simulation);
         commit(simulation, "0b6c1c0e-5f0a-4d0e-9c53-7a1f6f1d2e3b", 4);
         for (retention_ms, is_said) in [(6 * HOUR_MS, true), (2 * DAY_MS, false)] {
             let verdict = plan(simulation, retention_ms).await;
@@ -428,5 +430,73 @@ fn a_command_applies_what_it_has_planned_by_a_watch() {
         tokio::join!(command.verdict_with(Some(config.clone()), Some(&watch)), commits);
         command.change(config).await;
         assert_eq!(setting(simulation, RETENTION_MS), Some(12 * HOUR_MS));
+    });
+}
+
+#[test]
+fn where_nobody_will_watch_a_group_that_has_left_keeps_its_margin_at_the_end_of_the_log() {
+    play(Membership::Classic, HOUR_MS, async |simulation| {
+        simulation.kill();
+        simulation.world().catch_up("billing", ORDERS);
+        let verdict = plan(simulation, 6 * HOUR_MS).await;
+        assert_outcome(&verdict, Outcome::Refused);
+        for words in [
+            "group billing has stopped",
+            "at least retention.ms 23h",
+            "readers.headroom",
+        ] {
+            assert!(verdict.message.contains(words), "{}", verdict.message);
+        }
+        assert_outcome(
+            &plan(simulation, verdict.lowest_safe[0].value).await,
+            Outcome::Applied,
+        );
+
+        let headroom_s = Some(600);
+        for (spec, in_force_ms) in [
+            (days(14), 14 * DAY_MS),
+            (
+                Spec {
+                    headroom_s,
+                    ..days(14)
+                },
+                6 * HOUR_MS,
+            ),
+        ] {
+            let command = simulation.command(ORDERS, spec).unwrap();
+            let mut config = command.former.clone();
+            config.insert(RETENTION_MS.to_owned(), (6 * HOUR_MS).to_string());
+            command.change(config).await;
+            assert_eq!(setting(simulation, RETENTION_MS), Some(in_force_ms));
+        }
+        assert_outcome(&plan(simulation, 12 * HOUR_MS).await, Outcome::Applied);
+    });
+}
+
+#[test]
+fn the_end_of_the_log_is_safe_for_members_a_job_or_a_quiet_topic() {
+    for (membership, has_member, age_ms, outcome) in [
+        (Membership::Classic, true, HOUR_MS, Outcome::Applied),
+        (Membership::None, false, HOUR_MS, Outcome::Applied),
+        (Membership::Classic, false, 8 * DAY_MS + HOUR_MS, Outcome::Applied),
+        (Membership::Classic, false, 8 * DAY_MS - HOUR_MS, Outcome::Refused),
+    ] {
+        play(membership, age_ms, async |simulation| {
+            simulation.world().catch_up("billing", ORDERS);
+            if has_member {
+                join(simulation);
+            }
+            assert_outcome(&plan(simulation, 6 * HOUR_MS).await, outcome);
+        });
+    }
+}
+
+#[test]
+fn a_manager_applies_what_a_command_may_not() {
+    play(Membership::Classic, HOUR_MS, async |simulation| {
+        simulation.world().catch_up("billing", ORDERS);
+        settle(simulation).await;
+        assert_outcome(&plan(simulation, 0).await, Outcome::Refused);
+        assert_outcome(&simulation.plan(days(0)).await, Outcome::Applied);
     });
 }

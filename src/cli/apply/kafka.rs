@@ -62,6 +62,7 @@ impl Applier for ClusterApplier<'_> {
             // The checks around the change go by the same rules as the plan.
             let protection = state.protection(&name, &plan.desired.readers, None);
             plan.desired.readers = protection.policy.into_owned();
+            plan.desired.readers.is_unwatched = true;
             if let Some(manager) = state.published.manager(&name) {
                 refuse_if_managed(manager, &mut plan);
             }

@@ -143,6 +143,9 @@ pub struct ReadersPolicy {
     /// there, so they keep records, and are no lasting readers.
     #[serde(skip)]
     pub published: Vec<(ReaderKind, String)>,
+    /// Set for one check on a Kafka cluster: no manager will watch the readers after the change.
+    #[serde(skip)]
+    pub is_unwatched: bool,
 }
 
 /// What is known of a change beside its values, and bears on its check.

@@ -49,6 +49,10 @@ sentences! {
             limits => format!("choose at least {limits}, or "),
         }
     );
+    StartAbsentGroup { lowest_safe: Vec<SafeLimit> } => format!(
+        "Choose at least {}, start the group, or set a shorter safety margin with spec.readers.headroom",
+        Vec::from_iter(lowest_safe.iter().map(SafeLimit::shown)).join(", ")
+    );
     EndTransaction { open: OpenTransaction, topic: String, partition: i32, kind: ReaderKind, name: String } =>
         format!("The {}: {}", open.finding(kind, &name, partition), open.next_step(&topic, partition));
 

@@ -130,6 +130,8 @@ pub struct ReaderFacts {
     pub closest: Option<ClosestReader>,
     /// A group with unread records that would count as stopped, or might, under another name.
     pub running_by_name: Option<(ReaderKind, String)>,
+    /// A group whose members have left, and for which a change that nobody will watch keeps new records too briefly.
+    pub absent: Option<(ReaderKind, String)>,
     /// The slowest reader of each partition that gets a size limit.
     pub unread: Vec<UnreadBytes>,
     /// Whether an application restores a table from the topic.
@@ -194,6 +196,7 @@ impl Facts {
                 impact,
                 behind_ms: Vec::new(),
                 closest: None,
+                absent: None,
                 running_by_name: None,
                 unread: Vec::new(),
                 restores_table: false,

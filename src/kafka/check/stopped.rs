@@ -1,6 +1,8 @@
 //! The check of the readers that have stopped: the same proofs, for their longer safety margin.
 //!
 //! It costs one more search by time for each broker. One proof at the slowest stopped reader settles a partition.
+mod unwatched;
+
 use std::collections::BTreeSet;
 
 use tidemark_core::retention::{Activities, Activity, CheckPeriod, CountedReader, IdleReader};

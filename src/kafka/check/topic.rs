@@ -142,6 +142,8 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         let mut facts = self
             .observed
             .lowering(prover, &readers, &partitions, size_error.as_ref());
+        let absent = self.add_absent_group(prover, (&counted, activities), &partitions, &mut facts.readers);
+        Box::pin(absent).await?;
         if facts.readers.impact.losses.is_empty() {
             let why = Box::pin(self.describe_stranded(&counted, activities, &partitions)).await?;
             facts

@@ -2,9 +2,19 @@
 use std::sync::Arc;
 
 use tidemark_core::retention::{Activities, Advancing, Membership};
+use tidemark_core::units::DAY_MS;
 
 use super::memory::LogMemory;
 use super::state::{ClusterState, answered};
+
+/// A topic that has had no record for this long is not expected to get one, ms.
+pub(crate) const QUIET_MS: i64 = 8 * DAY_MS;
+
+/// Whether a log that is empty at offset `end` shows that it is quiet. A short age limit may have deleted last night's
+/// records. Kafka's default of a week counts as long enough, or no topic with that default could ever be quiet.
+pub(crate) fn is_quiet_when_empty(end: i64, age_limit_ms: Option<i64>) -> bool {
+    end == 0 || age_limit_ms.is_none_or(|limit_ms| limit_ms >= QUIET_MS - DAY_MS)
+}
 
 impl ClusterState {
     /// Compares the positions of this poll with the earlier ones in `memory`. A poll that may hide groups or show

@@ -1,6 +1,6 @@
 //! What a poll finds on a Kafka cluster: logs, groups, mirrors, declared readers, settings and sizes.
 pub(crate) mod aborted;
-mod activity;
+pub(crate) mod activity;
 pub(crate) mod agreement;
 pub(crate) mod arrivals;
 pub(crate) mod assumptions;

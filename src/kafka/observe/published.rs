@@ -10,7 +10,7 @@ use tidemark_core::contract::{NotApplied, Outcome, Owner, ReaderKind, ReadersPol
 use tidemark_core::names::REGISTER_TOPIC;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{Reader, is_lasting_reader};
-use tidemark_core::survey::{SurveyProblem, TopicSurvey};
+use tidemark_core::survey::{ResourceKind, SurveyProblem, TopicSurvey};
 use tidemark_core::telemetry::text;
 use tidemark_core::units::show_duration_ms;
 use tidemark_kafka_client::ClusterError;
@@ -62,6 +62,12 @@ impl Published {
         let live = self.of(topic).iter().filter(|one| one.is_live);
         live.map(|one| &*one.entry)
             .min_by_key(|entry| entry.resource.paused)
+    }
+
+    /// Whether a running process makes the changes of a topic itself, and watches its readers after them.
+    pub(crate) fn is_watched(&self, topic: &str) -> bool {
+        let resource = self.manager(topic).map(|entry| &entry.resource);
+        resource.is_some_and(|resource| !resource.paused && resource.kind != ResourceKind::KafkaTopic)
     }
 
     /// The acceptances of a loss that any writer has used up on a topic.

@@ -6,7 +6,7 @@ use futures::StreamExt as _;
 use tidemark_core::contract::{DesiredTopic, OnLoss, Outcome, ReaderKind, ReadersPolicy};
 use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::positions::SkippedOffsets;
-use tidemark_core::retention::Activity;
+use tidemark_core::retention::{Activity, STOPPED_MARGIN_MS};
 use tidemark_core::survey::{
     NoSafeValue, PartitionSurvey, PositionSurvey, RetentionAdvice, Survey, TopicSurvey, TrimAdvice,
     safe_retention_ms,
@@ -17,6 +17,7 @@ use tidemark_kafka_client::{Answers, ClusterClient, ClusterError, ListedOffset, 
 
 use super::cut_off;
 use super::limits::{EffectiveRetention, TopicLimits};
+use crate::observe::activity::{QUIET_MS, is_quiet_when_empty};
 use crate::observe::positions::find;
 use crate::observe::state::ClusterState;
 
@@ -31,6 +32,7 @@ pub(crate) fn lowest_safe_ms(
     topic: &TopicSurvey,
     settings: &EffectiveRetention,
     policy: &ReadersPolicy,
+    now_ms: i64,
 ) -> Result<i64, NoSafeValue> {
     if !state.groups.incomplete.is_empty() || state.mirrors.unread(policy).next().is_some() {
         return Err(NoSafeValue::IncompleteReaders);
@@ -56,7 +58,23 @@ pub(crate) fn lowest_safe_ms(
             "broker {down} holds a replica and is down"
         )));
     }
-    Ok(lowest_ms.max(settings.local_age_ms))
+    let is_watched = state.has_remembered_readers(&topic.name) || state.published.is_watched(&topic.name);
+    let has_day = policy.headroom_ms.is_none() && !is_watched && awaits_records(topic, settings, now_ms);
+    let least_ms = if has_day { STOPPED_MARGIN_MS } else { 0 };
+    Ok(lowest_ms.max(least_ms).max(settings.local_age_ms))
+}
+
+/// Whether the members of a group have left a topic that may get further records. A command keeps those for that group.
+fn awaits_records(topic: &TopicSurvey, settings: &EffectiveRetention, now_ms: i64) -> bool {
+    let is_quiet = |partition: &PartitionSurvey| match &partition.offsets {
+        Ok(log) if log.count() == 0 => is_quiet_when_empty(log.high_watermark, settings.limits.age_ms),
+        _ => partition
+            .newest_ms
+            .is_some_and(|ms| ms < cut_off(now_ms, QUIET_MS)),
+    };
+    let groups = topic.counted().filter(|reader| reader.kind.is_group());
+    let mut positions = groups.flat_map(|group| &group.positions);
+    positions.any(|position| position.activity == Activity::Stopped) && !topic.partitions.iter().all(is_quiet)
 }
 
 /// Why only the guard's own check can confirm the value that the next records prove, if that is so.

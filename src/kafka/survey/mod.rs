@@ -314,13 +314,15 @@ impl Surveyor {
             .lock()
             .stopped
             .mark_expiring(now, &mut survey, request.commit_expected_ms);
+        if depth == SurveyDepth::Full {
+            self.progress.set("reading the ages of logs");
+            advice::add_timestamps(client, &mut survey).await;
+        }
         if depth >= SurveyDepth::Topics {
             self.add_safe_values(client, state, &limits, depth, &mut survey, policies)
                 .await;
         }
         if depth == SurveyDepth::Full {
-            self.progress.set("reading the ages of logs");
-            advice::add_timestamps(client, &mut survey).await;
             let limit = self.fetch_limit(client, request.pace);
             let budget_bytes = request.pace.segment_search_bytes();
             Box::pin(segments::add_segments(&limit, &limits, &mut survey, budget_bytes)).await;
@@ -502,7 +504,7 @@ impl Surveyor {
                     continue;
                 }
             };
-            topic.lowest_safe_ms = advice::lowest_safe_ms(state, topic, settings, &policy);
+            topic.lowest_safe_ms = advice::lowest_safe_ms(state, topic, settings, &policy, survey.at_ms);
             match topic.lowering_ms().zip(advice::reason_to_check(topic, settings)) {
                 Some((lowest_ms, _)) if depth == SurveyDepth::Full => {
                     proposals.push((Arc::from(topic.name.as_str()), lowest_ms, policy));

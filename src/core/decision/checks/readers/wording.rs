@@ -1,6 +1,6 @@
 //! The decision on the readers as a finding, with its sentences.
 use super::remedies;
-use crate::contract::{Outcome, Remedy, Warning, totals_in_words};
+use crate::contract::{Outcome, ReaderKind, Remedy, Warning, totals_in_words};
 use crate::decision::finding::{Finding, Remarks, Ruling};
 use crate::decision::subject::subject;
 use crate::decision::{Alteration, Facts, ReaderFacts, Unchecked};
@@ -246,6 +246,19 @@ fn explain_stopped_readers(readers: &ReaderFacts, outcome: Outcome, remarks: &mu
     let lowest_safe = readers.lowest_safe.iter().filter(|_| outcome == Outcome::Refused);
     let lowest_safe = lowest_safe.cloned().collect();
     remarks.remedies.push(Remedy::RunStoppedReader { lowest_safe });
+}
+
+/// The block for a group that has read everything, and would lose the records that come while it is away.
+pub(super) fn absent_group(facts: &Facts, kind: ReaderKind, name: &str) -> Finding {
+    let cause = format!(
+        "{} has stopped, and could lose records that arrive within the next {}",
+        kind.named(name),
+        show_duration_ms(STOPPED_MARGIN_MS)
+    );
+    let lowest_safe = facts.readers.lowest_safe.clone();
+    Finding::blocks(Reason::SlowReader, &subject(facts), &cause)
+        .with_note("No manager will watch this change, so a group without members counts although it has read everything")
+        .with_remedy(Remedy::StartAbsentGroup { lowest_safe })
 }
 
 /// A note on the readers that lose records by an action whose loss another rule has accepted.

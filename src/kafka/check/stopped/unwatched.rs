@@ -1,0 +1,108 @@
+//! A lowering that no manager will watch. Nothing takes it back for a job that runs each night, so a group whose members
+//! have left keeps its longer safety margin also at the end of the log, for the records that are yet to come.
+use tidemark_core::contract::SafeLimit;
+use tidemark_core::decision::ReaderFacts;
+use tidemark_core::keys::{RETENTION_BYTES, RETENTION_MS};
+use tidemark_core::retention::{Activities, Activity, CheckPeriod, CountedReader, is_lower};
+use tidemark_kafka_client::{ClusterClient, OffsetAt};
+
+use crate::check::facts::CheckedPartition;
+use crate::check::partition_logs::offsets;
+use crate::check::plan::CheckedChange;
+use crate::check::prover::Prover;
+use crate::check::topic::TopicCheck;
+use crate::error::PlanError;
+use crate::observe::activity::{QUIET_MS, is_quiet_when_empty};
+
+impl<C: ClusterClient> TopicCheck<'_, C> {
+    /// Adds the first such group to `facts`, with the limits that would leave it its margin.
+    ///
+    /// # Errors
+    /// When a leader does not answer.
+    pub(in crate::check) async fn add_absent_group(
+        &self,
+        prover: &Prover,
+        (counted, activities): (&[CountedReader], &Activities),
+        partitions: &[CheckedPartition<'_>],
+        facts: &mut ReaderFacts,
+    ) -> Result<(), PlanError> {
+        let (observed, now_ms, headroom_ms) = (self.observed, prover.now_ms, prover.headroom_ms);
+        let is_unwatched =
+            observed.policy.is_unwatched && matches!(observed.change, CheckedChange::Proposed(_));
+        let period = CheckPeriod { now_ms, headroom_ms }.for_stopped(observed.policy);
+        let Some(period) = period.filter(|_| is_unwatched) else {
+            return Ok(());
+        };
+        // A group leaves all partitions together.
+        let has_left =
+            |one: &&CountedReader| one.reader.kind.is_group() && activities.of(one)(0) == Activity::Stopped;
+        let Some(group) = counted.iter().find(has_left) else {
+            return Ok(());
+        };
+        let needed = self.limits_for(period.headroom_ms, partitions);
+        if needed.is_empty() || self.is_quiet(partitions).await? {
+            return Ok(());
+        }
+        facts.absent = Some((group.reader.kind, group.reader.name.to_string()));
+        // Without a value for the unread records, no value is known to be safe.
+        if facts.impact.losses.is_empty() || !facts.lowest_safe.is_empty() {
+            for limit in needed {
+                match facts.lowest_safe.iter_mut().find(|one| one.key == limit.key) {
+                    Some(known) => known.value = known.value.max(limit.value),
+                    None => facts.lowest_safe.push(limit),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// For each limit that is lowered too far, the least value that keeps a new record for `margin_ms`, or for as long as
+    /// the value in force does.
+    fn limits_for(&self, margin_ms: i64, partitions: &[CheckedPartition<'_>]) -> Vec<SafeLimit> {
+        let (mut age_ms, mut bytes) = (None, None);
+        for (before, after) in self.observed.brokers {
+            let (before, after) = (before.rules, after.rules);
+            let kept_ms = before.age_limit_ms().map_or(margin_ms, |ms| ms.min(margin_ms));
+            age_ms = age_ms.max(is_lower(after.age_limit_ms(), Some(kept_ms)).then_some(kept_ms));
+            let rates = partitions.iter().map(|checked| checked.log.bytes_per_second);
+            let grown = rates.max().unwrap_or(0).saturating_mul(kept_ms / 1_000);
+            let kept = before.size_limit_bytes().map_or(grown, |limit| limit.min(grown));
+            bytes = bytes.max(is_lower(after.size_limit_bytes(), Some(kept)).then_some(kept));
+        }
+        let limits = [(RETENTION_MS, age_ms), (RETENTION_BYTES, bytes)].into_iter();
+        let limits = limits.filter_map(|(key, value)| {
+            Some(SafeLimit {
+                key: key.to_owned(),
+                partition: None,
+                value: value?,
+            })
+        });
+        limits.collect()
+    }
+
+    /// Whether no partition has had a record for [`QUIET_MS`].
+    async fn is_quiet(&self, partitions: &[CheckedPartition<'_>]) -> Result<bool, PlanError> {
+        let brokers = self.observed.brokers.iter();
+        let age_limit_ms = brokers
+            .filter_map(|(before, _)| before.rules.age_limit_ms())
+            .min();
+        let mut filled = Vec::new();
+        for bounds in partitions.iter().map(|checked| checked.log.bounds) {
+            if bounds.log_start < bounds.high_watermark {
+                filled.push(self.key(bounds.partition));
+            } else if !is_quiet_when_empty(bounds.high_watermark, age_limit_ms) {
+                return Ok(false);
+            }
+        }
+        let since = OffsetAt::Time(self.now_ms.saturating_sub(QUIET_MS).max(0));
+        for (key, first) in offsets(self.client, &filled, (!filled.is_empty()).then_some(since)).await {
+            if first
+                .map_err(|error| PlanError::Topic(key.to_string(), error))?
+                .is_some()
+            {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+}
