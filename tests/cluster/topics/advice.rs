@@ -103,7 +103,7 @@ pub fn has_the_value_that_frees_what_it_says(site: &Site) {
     assert_eq!(
         lines(&table)[1..3],
         [
-            "days 10.9 KiB 30d billing, 3d behind 26d 23h 96h ≥5.9 KiB ≥6.9 KiB after 3d 11d -",
+            "days 10.9 KiB 30d billing, 3d behind 26d 23h 4d ≥6.9 KiB ≥6.9 KiB after 3d 11d -",
             "archive 19.9 KiB unlimited no readers - - - - state -",
         ]
     );

@@ -318,5 +318,7 @@ pub fn stay_for_a_stopped_group_like_its_unread_records(site: &Site) {
     plan("25h", 0, "applies");
     plan("20h --headroom 10m", 0, "applies");
     site.commit("clearing", TOPIC, 0, 6);
-    plan("1m", 0, "applies");
+    plan("1m", 2, "could lose records that arrive");
+    plan("1m --headroom 10m", 0, "applies");
+    plan("1d", 0, "applies");
 }

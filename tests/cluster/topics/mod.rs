@@ -47,7 +47,7 @@ fn a_cluster_is_seen_as_it_is() {
         ("auto.create.topics.enable", "true"),
     ]);
     let site = Site::new(kafka.bootstrap());
-    let parts: [(&str, Part); 18] = [
+    let parts: [(&str, Part); 19] = [
         ("tutorial", tutorial::runs_as_written),
         ("table", advice::has_the_value_that_frees_what_it_says),
         ("random", advice::every_value_is_one_that_the_guard_accepts),
@@ -66,6 +66,7 @@ fn a_cluster_is_seen_as_it_is() {
         ("size limit", readers::below_takes_the_size_limit),
         ("purged", readers::deleted_bytes_are_no_measure_of_a_record),
         ("job", readers::a_job_that_commits_without_members_is_live),
+        ("watch", readers::a_plan_watches_a_job_until_it_advances),
         (
             "markers",
             markers::are_no_loss_in_three_quiet_spells_and_after_a_restart,

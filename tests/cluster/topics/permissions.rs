@@ -39,7 +39,7 @@ pub fn each_missing_one_is_named(site: &Site) {
     let printed = until_printed(&site.command("topics open"), 1, "--operation Describe --cluster");
     assert!(printed.contains("nothing is recommended"), "{printed}");
     assert!(
-        !printed.contains("96h") && !printed.contains("Findings"),
+        !printed.contains("after 3d") && !printed.contains("Findings"),
         "{printed}"
     );
     let report: Value = serde_json::from_slice(&site.command("topics open -o json").output().stdout).unwrap();

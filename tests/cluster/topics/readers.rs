@@ -158,3 +158,20 @@ pub fn a_job_that_commits_without_members_is_live(site: &Site) {
         assert_eq!(report["findings"], json!([]), "{report:#}");
     });
 }
+
+pub fn a_plan_watches_a_job_until_it_advances(site: &Site) {
+    site.topic("watched", 1, &[]);
+    site.produce("watched", 0, [super::HOUR; 100]);
+    site.commit("sink", "watched", 0, 1);
+    let plan = || site.command("plan --topic watched --set retention.ms=12h");
+    until_printed(&plan(), 2, "(SlowReader)");
+    let logs = TempDir::new("watched");
+    let mut watching = plan().env("FAILPOINTS", "").spawn(logs.path());
+    until("the watch to begin", TIMEOUT, || {
+        watching
+            .log()
+            .contains("watched: watching whether group sink advances")
+    });
+    site.commit("sink", "watched", 0, 2);
+    assert!(watching.wait(TIMEOUT).success(), "{}", watching.log());
+}
