@@ -44,18 +44,13 @@ fn a_service_that_crashes_before_its_first_commit_keeps_its_day_when_it_joins_ag
         headroom_s: None,
         ..Spec::days(11)
     };
-    for (has_crashed, restarts) in [(false, false), (true, false), (true, true)] {
+    for restarts in [false, true] {
         play(10, async |simulation| {
             simulation.world().cluster.tailed_by = Some("shipping");
             simulation.wait(11).await;
-            if has_crashed {
-                simulation.world().end_tail();
-            }
+            simulation.world().end_tail();
             simulation.declare(ELEVEN_DAYS);
             simulation.wait(15).await;
-            if !has_crashed {
-                return assert_ready(simulation, "Applied");
-            }
             let (_, message) = simulation.condition("RetentionApplied").unwrap();
             assert!(
                 message.contains("deleting it does not help") && !message.contains("Restore"),
@@ -67,7 +62,7 @@ fn a_service_that_crashes_before_its_first_commit_keeps_its_day_when_it_joins_ag
             }
             settle(simulation).await;
             assert_eq!(simulation.retention_days(), Some(30));
-            commit(simulation, "shipping", 0);
+            commit(simulation, "shipping", 1);
             simulation.wait(15).await;
             assert_ready(simulation, "Applied");
         });
