@@ -225,7 +225,12 @@ fn a_group_that_returns_blocks_until_it_has_advanced_on_each_partition() {
 
 #[test]
 fn a_mirror_blocks_like_a_group_until_it_advances() {
-    play(Membership::None, 3 * HOUR_MS, async |simulation| {
+    Simulation::scene(async |simulation| {
+        // The mirror copies only partition 0, so the other stays empty.
+        simulation.world().create_topic(ORDERS, days(14).config());
+        simulation.declare(days(14));
+        simulation.wait(1).await;
+        simulation.world().produce_aged(0, 10, 3 * HOUR_MS);
         simulation.world().mirror(|_| Copied::Done);
         simulation.world().produce_aged(0, 10, 3 * HOUR_MS);
         simulation.world().catch_up("billing", ORDERS);
