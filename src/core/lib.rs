@@ -10,6 +10,7 @@ pub mod decision;
 pub mod deletion;
 pub mod event_history;
 pub mod filling;
+pub mod growth;
 pub mod keys;
 pub mod max_age;
 pub mod min_age;

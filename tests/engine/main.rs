@@ -47,6 +47,7 @@ mod log_directory;
 mod lost_directory;
 mod members;
 mod named_changes;
+mod needless_blocks;
 mod new_losses;
 mod open_transaction;
 mod other_users;

@@ -28,6 +28,7 @@ mod keeping;
 mod lagging;
 mod markers;
 mod moved;
+mod needless_blocks;
 mod new_losses;
 mod once;
 mod outages;

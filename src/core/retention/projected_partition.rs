@@ -9,6 +9,8 @@
 //! One thing besides the rules can differ between the two futures: smaller segments. Under the settings in
 //! force a record that comes in may keep the active segment alive; where the new `segment.ms` or
 //! `segment.bytes` would close it first, the records in it age without that help.
+mod arrivals;
+
 use std::ops::Range;
 
 use super::plan::{DeletionBounds, PassView};
@@ -157,11 +159,10 @@ impl ProjectedPartition {
             ..
         } = *view;
         let later = view.at(period.end_ms());
-        let arrivals = view.arrivals_bytes(period);
-        let pass = |rules: &Rules| later.plan(&rules.after_arrivals(arrivals));
-        let kept = pass(&in_force);
+        let (checked_in_force, checked) = view.checked_rules(period);
+        let kept = later.plan(&checked_in_force);
         let (rules, plan) = match view.proposed {
-            Proposed::Rules(rules) => (Some(rules), Some(pass(&rules))),
+            Proposed::Rules(rules) => (Some(rules), Some(later.plan(&checked))),
             Proposed::DeleteRecords(offset) => (None, Some(later.after_deleting_to(offset).plan(&in_force))),
             Proposed::DeleteTopic => (None, None),
         };
@@ -186,7 +187,6 @@ impl ProjectedPartition {
                 .zip(in_force.age_limit_ms())
                 .is_some_and(|(new, old)| new > 0 && new.checked_mul(1000) == Some(old)),
             arrivals_bytes: rules.map_or(0, |rules| {
-                let checked = rules.after_arrivals(arrivals);
                 rules.retention_bytes.saturating_sub(checked.retention_bytes)
             }),
             short_stop: rules
@@ -265,13 +265,6 @@ impl<'a> PartitionView<'a> {
     pub(super) fn at(&self, now_ms: i64) -> PassView<'a> {
         PassView::new(self.profile, self.log_start..self.log_end, now_ms)
     }
-
-    /// Bytes that arrive within `period` if the partition goes on growing as fast.
-    fn arrivals_bytes(&self, period: CheckPeriod) -> i64 {
-        self.bytes_per_second
-            .max(0)
-            .saturating_mul(period.headroom_ms.max(0) / 1_000)
-    }
 }
 
 impl PassView<'_> {
@@ -296,8 +289,7 @@ pub(super) fn taken(view: &PartitionView<'_>, period: CheckPeriod) -> Vec<Range<
 
 fn taken_and_release(view: &PartitionView<'_>, period: CheckPeriod) -> (Vec<Range<i64>>, ReleaseConditions) {
     let log_end = view.log_end;
-    let arrivals = view.arrivals_bytes(period);
-    let in_force = view.in_force.after_arrivals(arrivals);
+    let (in_force, checked) = view.checked_rules(period);
     let (now, later) = (view.at(period.now_ms), view.at(period.end_ms()));
     let start = |deleted| now.start_after(deleted);
     let old = ExpiryTimes::new(now, in_force);
@@ -317,7 +309,7 @@ fn taken_and_release(view: &PartitionView<'_>, period: CheckPeriod) -> (Vec<Rang
     let first = now.plan(&in_force).deleted();
     let proposed = match view.proposed {
         Proposed::Rules(rules) if rules == view.in_force => return Default::default(),
-        Proposed::Rules(rules) => rules.after_arrivals(arrivals),
+        Proposed::Rules(_) => checked,
         Proposed::DeleteRecords(offset) => {
             // The pass after it starts further on, and may go on past a segment that has been in its way.
             let later = later.after_deleting_to(offset);

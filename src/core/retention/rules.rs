@@ -88,6 +88,16 @@ impl Rules {
         self.segment_ms < other.segment_ms || self.segment_bytes < other.segment_bytes
     }
 
+    /// For how long the age limit keeps a segment after `new` has closed it, ms. These rules may go on appending to it.
+    pub(crate) fn keeps_closed_ms(&self, new: &Self) -> Option<i64> {
+        let open_ms = if new.rolls_sooner_than(self) {
+            self.segment_ms
+        } else {
+            0
+        };
+        Some(self.age_limit_ms()?.saturating_add(open_ms))
+    }
+
     /// Whether these rules keep records for ever, and `new` ends that or adds a limit by size.
     pub fn is_first_limited_by(&self, new: &Self) -> bool {
         let adds_size = self.size_limit_bytes().is_none() && new.size_limit_bytes().is_some();

@@ -47,6 +47,23 @@ impl DecidingSettings {
         }
     }
 
+    /// Whether segments can close sooner than under `before`.
+    pub(crate) fn rolls_sooner_than(&self, before: &Self) -> bool {
+        self.rules.rolls_sooner_than(&before.rules)
+            || self.jitter_ms > before.jitter_ms
+            || self.index_bytes < before.index_bytes
+            || self.index_interval_bytes < before.index_interval_bytes
+    }
+
+    /// Whether the age limit keeps every record as long as `before` does, however early its segment closes. Under
+    /// `before`, no timestamp of a segment is more than `segment.ms` after its first (`LogSegment.shouldRoll`). The
+    /// cleaner may remove that first record.
+    pub(crate) fn outlasts(&self, before: &Self) -> bool {
+        let longest_ms = before.rules.age_limit_ms();
+        let longest_ms = longest_ms.map(|ms| ms.saturating_add(before.rules.segment_ms));
+        !self.compact && !is_lower(self.rules.age_limit_ms(), longest_ms)
+    }
+
     /// These settings as a retention pass can apply them while they replace `before`.
     ///
     /// A pass reads `cleanup.policy` first and each limit later (`UnifiedLog.deleteOldSegments`). So a limit that is

@@ -136,8 +136,8 @@ impl<C: ClusterClient> PartitionCheck<'_, C> {
             .into_iter()
             .filter(|position| (bounds.log_start..known).contains(position))
         {
-            let is_expired =
-                self.prover.change.age && bounds.first_kept.is_some_and(|first| position < first);
+            let is_expired = self.prover.change.on(self.probe.log).age
+                && bounds.first_kept.is_some_and(|first| position < first);
             if position == slowest || (is_expired && !self.prover.change.compacts_sooner()) {
                 continue;
             }
@@ -325,6 +325,7 @@ impl<C: ClusterClient> PartitionCheck<'_, C> {
     /// The lowered limits, raised until a reader at `position` is proved to be safe.
     async fn lowest_safe(&mut self, position: i64) -> Result<Option<(Option<i64>, Option<i64>)>, PlanError> {
         let (mut prover, log) = (*self.prover, self.probe.log);
+        prover.change = prover.change.on(log);
         let unread = position..log.bounds.high_watermark;
         let NextBatch::Data { max_timestamp, .. } = self.probe.peek(position).await? else {
             return Ok(None);

@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use futures::StreamExt;
+use tidemark_core::growth::LogGrowth;
 use tidemark_core::newtypes::Millis;
 use tidemark_kafka_client::{
     Answers, ClusterClient, ClusterError, ListedOffset, OffsetAt, TopicMetadata, TopicPartition,
@@ -41,6 +42,10 @@ pub struct ObservedLog {
     pub deleted_bytes: i64,
     /// How fast it has grown lately; 0 where no size limit needs that.
     pub bytes_per_second: i64,
+    /// How it has grown in the last days, where the check of stopped readers needs that.
+    pub growth: LogGrowth,
+    /// Whether it stays within a lower `segment.bytes` for the safety margin.
+    pub fits_one_segment: bool,
     /// Whether it has followers.
     pub replicated: bool,
     /// Whether it has followers and each replica is compacted at its own time.
@@ -88,7 +93,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         let (change, is_in_force) = (&prover.change, self.is_in_force());
         let ObservedChange { state, topic, .. } = *self.observed;
         let mut logs = self.by_time(prover).await?;
-        let is_limited = change.limits.size_limit_bytes.is_some();
+        let is_limited = change.limits.size_limit_bytes.is_some() || change.smaller_segments.is_some();
         let growth = if is_limited {
             Some(Growth::observe(self.client, state, (topic, self.metadata), is_in_force).await)
         } else {
@@ -112,6 +117,10 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             Some(growth) => self.add_growth(prover, &mut logs, &growth).await?,
             None => self.add_deleted_bytes(&mut logs, &BTreeMap::new()).await,
         }
+        for log in &mut logs {
+            log.fits_one_segment = change.fits_one_segment(&log.bounds, log.bounds.arrivals_bytes);
+        }
+        Box::pin(self.add_past_growth(prover, &mut logs)).await?;
         Ok((logs, size_error))
     }
 
@@ -195,6 +204,8 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
                     first_uncleaned: found(&first_uncleaned)?.map(|listed| listed.offset),
                     deleted_bytes: 0,
                     bytes_per_second: 0,
+                    growth: LogGrowth::default(),
+                    fits_one_segment: false,
                     replicated,
                     replicas_may_differ: replicated && limits.compact,
                     in_sync: replicas.in_sync.len() >= settings.min_in_sync.min(replicas.replicas.len()),

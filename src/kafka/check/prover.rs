@@ -155,7 +155,7 @@ impl Prover {
     /// Proves that no segment with an unread record is deleted sooner.
     pub(crate) fn segments_stay(&self, evidence: &Evidence<'_>) -> Result<Grounds, Unproved> {
         self.unless_all_is_read(evidence, || {
-            let change = &self.change;
+            let change = self.change.on(evidence.log);
             if change.deletion {
                 return Err(MissingProof::Unread.into());
             }
@@ -255,7 +255,7 @@ impl Prover {
 
     /// Proves that the time rule takes no unread record, given what is proved of the size rule.
     fn time(&self, evidence: &Evidence<'_>, size: Result<SizeProof, Unproved>) -> Result<Grounds, Unproved> {
-        let (check, change) = (self.reader_check(), &self.change);
+        let (check, change) = (self.reader_check(), self.change.on(evidence.log));
         let both = |time| Ok(Grounds::Both(Proof::Kept(size?, time)));
         let Some(cutoff_ms) = check.oldest_kept_ms() else {
             return if change.size {

@@ -2,8 +2,10 @@
 use tidemark_core::keys::InvalidValue;
 use tidemark_core::retention::is_lower;
 
+use super::bounds::ClusterLog;
 use super::deciding::DecidingSettings;
 use super::lowering::Lowering;
+use super::partition_logs::ObservedLog;
 use crate::observe::settings::SettingsByBroker;
 
 /// Why the size of a log proves nothing.
@@ -21,6 +23,16 @@ pub enum OpaqueSize {
     Foreign,
 }
 
+/// A lower `segment.bytes`, which closes no segment of a log that stays smaller.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SmallerSegments {
+    bytes: i64,
+    /// [`Tightening::age`] without it.
+    age: bool,
+    /// [`Tightening::size`] without it.
+    size: bool,
+}
+
 /// What a change can delete sooner, on any broker with a replica.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Tightening {
@@ -30,6 +42,8 @@ pub struct Tightening {
     pub age: bool,
     /// Whether the size rule can.
     pub size: bool,
+    /// Set if a lower `segment.bytes` is the only cause of `age` or of `size`.
+    pub smaller_segments: Option<SmallerSegments>,
     /// The new `min.compaction.lag.ms`, where it is lowered or compaction is switched on.
     pub compaction_lag_ms: Option<i64>,
     /// The new `delete.retention.ms`, where it is lowered on a compacted topic.
@@ -48,6 +62,7 @@ impl Tightening {
         limits: Lowering::DELETION,
         age: false,
         size: false,
+        smaller_segments: None,
         compaction_lag_ms: None,
         tombstones_ms: None,
         deletion: true,
@@ -77,12 +92,6 @@ impl Tightening {
         type Pair = (DecidingSettings, DecidingSettings);
         let any = |holds: fn(&Pair) -> bool| brokers.iter().any(holds);
         let limits = Lowering::limits(brokers);
-        let rolls = any(|(before, after)| {
-            after.rules.rolls_sooner_than(&before.rules)
-                || after.jitter_ms > before.jitter_ms
-                || after.index_bytes < before.index_bytes
-                || after.index_interval_bytes < before.index_interval_bytes
-        });
         let lowers = |limit: fn(&DecidingSettings) -> Option<i64>| {
             brokers
                 .iter()
@@ -99,10 +108,31 @@ impl Tightening {
         let least = |limit: fn(&DecidingSettings) -> Option<i64>| {
             brokers.iter().filter_map(|(_, after)| limit(after)).min()
         };
+        // Whether the time rule and the size rule delete sooner, given the brokers on which segments close sooner.
+        let sooner = |rolls: fn(&Pair) -> bool| {
+            let mut rolling = brokers.iter().filter(|pair| rolls(pair));
+            let by_size = size || rolling.clone().next().is_some();
+            let by_age = age || rolling.any(|(before, after)| foreign || !after.outlasts(before));
+            (
+                limits.age_limit_ms.is_some() && by_age,
+                limits.size_limit_bytes.is_some() && by_size,
+            )
+        };
+        let (age, size) = sooner(|(before, after)| after.rolls_sooner_than(before));
+        let (small_age, small_size) = sooner(|&(before, mut after)| {
+            after.rules.segment_bytes = before.rules.segment_bytes;
+            after.rolls_sooner_than(&before)
+        });
+        let smaller_segments = least(|after| Some(after.rules.segment_bytes)).map(|bytes| SmallerSegments {
+            bytes,
+            age: small_age,
+            size: small_size,
+        });
         let tightening = Self {
             limits,
-            age: limits.age_limit_ms.is_some() && (age || rolls),
-            size: limits.size_limit_bytes.is_some() && (size || rolls),
+            age,
+            size,
+            smaller_segments: smaller_segments.filter(|small| small.age != age || small.size != size),
             compaction_lag_ms: least(|after| after.compaction_lag_ms).filter(|_| lag),
             tombstones_ms: least(|after| after.tombstones_ms).filter(|_| tombstones),
             deletion: false,
@@ -126,6 +156,21 @@ impl Tightening {
             });
         (tightening.age || tightening.size || lag || tombstones || limits.drops_remote || is_blind)
             .then_some(tightening)
+    }
+
+    /// Whether every replica of a log stays within the lower `segment.bytes`, although `arrivals_bytes` come.
+    pub(crate) fn fits_one_segment(&self, log: &ClusterLog, arrivals_bytes: i64) -> bool {
+        let sizes = self.smaller_segments.zip(log.largest_replica_bytes);
+        sizes.is_some_and(|(small, bytes)| bytes.saturating_add(arrivals_bytes) <= small.bytes)
+    }
+
+    /// What the change can delete sooner of one log.
+    pub(crate) fn on(mut self, log: &ObservedLog) -> Self {
+        if let Some(small) = self.smaller_segments.filter(|_| log.fits_one_segment) {
+            self.age &= small.age;
+            self.size &= small.size;
+        }
+        self
     }
 
     /// Whether the cleaner can remove records sooner.
@@ -202,6 +247,19 @@ mod tests {
         after = before;
         after.rules.segment_bytes = 1 << 20;
         assert!(lowering(before, after).is_some());
+    }
+
+    #[test]
+    fn shorter_segments_are_no_lowering_beside_an_age_limit_that_rises_by_the_former_ones() {
+        let change = |retention_ms, retention_bytes| {
+            let mut before = settings(2 * HOUR, retention_bytes);
+            let mut after = settings(retention_ms, retention_bytes);
+            (before.rules.segment_ms, after.rules.segment_ms) = (HOUR, HOUR / 6);
+            lowering(before, after)
+        };
+        assert_eq!(change(3 * HOUR, -1), None);
+        assert!(change(3 * HOUR - 1, -1).is_some());
+        assert!(change(3 * HOUR, 1_000).is_some());
     }
 
     #[test]

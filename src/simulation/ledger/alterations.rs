@@ -48,7 +48,10 @@ impl Lowering {
         let rolls_sooner = stays_limited
             && (after.segment_ms < before.segment_ms || after.segment_bytes < before.segment_bytes);
         let is_sooner = |before: i64, after: i64| after < before || (rolls_sooner && after < i64::MAX);
-        let by_age = is_sooner(before.retention_ms, after.retention_ms);
+        // No record of a segment is stamped more than `segment.ms` after its first.
+        let outlasts =
+            !after.compacts && after.retention_ms >= before.retention_ms.saturating_add(before.segment_ms);
+        let by_age = is_sooner(before.retention_ms, after.retention_ms) && !outlasts;
         let by_size = is_sooner(before.retention_bytes, after.retention_bytes);
         let by_key = after.min_compaction_lag_ms < before.min_compaction_lag_ms;
         let by_tombstone = before.compacts && after.delete_retention_ms < before.delete_retention_ms;
@@ -60,6 +63,23 @@ impl Lowering {
             by_key,
             by_tombstone,
         })
+    }
+
+    /// A lower `segment.bytes` closes no segment of a log that is smaller.
+    fn on(mut self, log: &Log) -> Self {
+        if (log.end() - log.on_disk_from) * RECORD_BYTES <= self.after.segment_bytes {
+            let segment_bytes = self.before.segment_bytes;
+            let rest = Self::between(
+                self.before,
+                Limits {
+                    segment_bytes,
+                    ..self.after
+                },
+            );
+            self.by_age &= rest.is_some_and(|rest| rest.by_age);
+            self.by_size &= rest.is_some_and(|rest| rest.by_size);
+        }
+        self
     }
 
     /// The last record among `offsets` that a pass or the cleaner may take at `at_ms` by the rules that were lowered.
@@ -251,6 +271,7 @@ impl Ledger {
         // A manual raise stays while a reader would have less than a day left.
         let sets_back = self.manual_raise == Some((before.retention_ms, Some(terms.spec)));
         for (partition, log) in logs.iter().enumerate() {
+            let lowering = lowering.on(log);
             let start = self.start_seen_by(sent, partition);
             let offsets = start..log.end_at(sent.checked_ms).max(start);
             if lowering.cuts_young(log, offsets.clone(), terms, sent.at_ms) {
@@ -304,7 +325,7 @@ impl Ledger {
         let now_ms = sent.at_ms;
         let is_protected = |group: &str| sent.terms.iter().all(|terms| terms.protects(group));
         logs.iter().enumerate().find_map(|(partition, log)| {
-            let record = *lowering.last_taken(log, log.start..log.end(), now_ms)?;
+            let record = *lowering.on(log).last_taken(log, log.start..log.end(), now_ms)?;
             let mut positions = self.positions[partition].0.iter();
             let (group, _) = positions.find(|(group, one)| {
                 is_protected(group) && one.now().has_not_read(&record) && !one.is_unknown

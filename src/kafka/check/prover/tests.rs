@@ -54,6 +54,8 @@ fn log(prover: &Prover, batches: &Batches) -> ObservedLog {
         first_uncleaned: None,
         deleted_bytes: 0,
         bytes_per_second: 0,
+        growth: Default::default(),
+        fits_one_segment: false,
         replicated: false,
         replicas_may_differ: false,
         in_sync: true,

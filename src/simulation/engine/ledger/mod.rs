@@ -228,7 +228,8 @@ impl Ledger {
             let limit = wanted[partition]
                 .retention_bytes
                 .min(topic.former[partition].retention_bytes);
-            limit != UNLIMITED && log.is_growing(now_ms)
+            // For a stopped reader, the guard also reads the growth from the age of the active segment.
+            limit != UNLIMITED && (log.is_growing(now_ms) || !stopped.is_empty())
         });
         let until_ms = now_ms
             + if stopped.is_empty() {

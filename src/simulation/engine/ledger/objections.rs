@@ -129,7 +129,20 @@ impl Trial<'_> {
                 .has_stopped
                 .is_some_and(|how| how == Certainty::Certain || self.is_generous())
         });
-        let later = later.within_margin(Change::Limits(limits));
+        let mut limits = *limits;
+        for (partition, log) in self.topic.logs.iter().enumerate() {
+            // The guard expects a day to bring as much as any day in the log, or else what the present rate makes of it.
+            let limit = &mut limits[partition].retention_bytes;
+            if self.is_generous() && *limit < self.topic.former[partition].retention_bytes {
+                let growth = if log.is_growing(self.now_ms) {
+                    *limit
+                } else {
+                    log.bytes_from(log.bases[0])
+                };
+                *limit = (*limit - growth).max(0);
+            }
+        }
+        let later = later.within_margin(Change::Limits(&limits));
         for (reader, lost) in later.losses {
             found.losses.entry(reader).or_insert(lost);
         }
