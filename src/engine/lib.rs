@@ -221,7 +221,7 @@ impl Engine {
         *self.control_backend.rules.lock() = rules;
     }
 
-    /// Whether a consumer without a group is remembered on a topic, because it has blocked a change.
+    /// Whether a consumer without a group is remembered on a topic.
     pub fn remembers_consumer(&self, topic: &str, name: &str) -> bool {
         let (topic, consumers) = (
             self.topics.catalog.by_name(topic),

@@ -1,6 +1,7 @@
 //! Readers that are away, or that an engine which has just started has not heard of yet: they count as
 //! before.
 mod stopped;
+mod without_group;
 
 use tidemark_core::contract::{Outcome, Verdict};
 

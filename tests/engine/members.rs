@@ -134,6 +134,10 @@ impl Member {
         reply.assignment
     }
 
+    pub async fn fetch(&mut self, partition: i32, offset: i64) {
+        self.kafka.fetch(&self.topic, partition, offset, 0).await.unwrap();
+    }
+
     /// Error code of a heartbeat.
     pub async fn heartbeat(&mut self) -> i16 {
         let request = HeartbeatRequest::default()

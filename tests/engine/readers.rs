@@ -18,7 +18,7 @@ async fn readers(scene: &Scene, topic: &str) -> ReaderList {
         .unwrap()
 }
 
-/// A consumer without a group counts by its last fetch, for ten minutes.
+/// A consumer without a group counts by its last fetch.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_consumer_without_a_group_holds_a_lowering_back() {
     let mut scene = Scene::new().await;

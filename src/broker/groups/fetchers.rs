@@ -122,6 +122,8 @@ pub struct Fetchers {
     pub(super) memory: FetcherMemory,
     /// A client fetched from a new partition, or from a lower offset.
     changed: AtomicBool,
+    /// The topics on which that has happened, or of which positions were restored.
+    begun: Mutex<BTreeSet<Uuid>>,
 }
 
 fn key(client: &ClientIdentity) -> SourceKey {
@@ -162,12 +164,18 @@ impl Fetchers {
             hasher: RandomState::new(),
             memory: FetcherMemory::new(max_bytes),
             changed: AtomicBool::new(false),
+            begun: Mutex::default(),
         }
     }
 
     /// Whether a client fetched from a new partition or a lower offset since the last call.
     pub(crate) fn take_changed(&self) -> bool {
         self.changed.swap(false, Ordering::Relaxed)
+    }
+
+    /// The topics that a client has begun to fetch since the last call.
+    pub(crate) fn take_begun(&self) -> BTreeSet<Uuid> {
+        std::mem::take(&mut self.begun.lock())
     }
 
     /// Restores the positions of a consumer without a group: partition -> offset and wall-clock time.
@@ -200,6 +208,7 @@ impl Fetchers {
                 (*partition, last)
             });
         source.restored.insert(topic_id, last.collect());
+        self.begun.lock().insert(topic_id);
     }
 
     /// Moves positions beyond the log end to the log start: records appended there are new.
@@ -291,8 +300,12 @@ impl Fetchers {
                 }
                 None => partitions.insert(position.partition, last),
             };
-            if before.is_none_or(|before| before.offset > position.offset) {
+            // A position that has expired may not have been swept yet.
+            let is_expired =
+                |before: FetchedPosition| before.at_ms <= now.monotonic_ms.saturating_sub(RETENTION_MS);
+            if before.is_none_or(|before| before.offset > position.offset || is_expired(before)) {
                 self.changed.store(true, Ordering::Relaxed);
+                self.begun.lock().insert(position.topic_id);
             }
             if before.is_none_or(|before| before.offset != position.offset) {
                 moved.push(*position);

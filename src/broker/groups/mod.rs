@@ -311,7 +311,12 @@ impl Groups {
         self.standalone.readers(topic, id, partitions)
     }
 
-    /// The names of the clients that have fetched a topic and committed on it in the last ten minutes.
+    /// The topics that a client has begun to fetch since the last call, with a group or without one.
+    pub fn take_begun_topics(&self) -> BTreeSet<Uuid> {
+        self.standalone.take_begun()
+    }
+
+    /// The names of the clients that have fetched a topic for a group in the last ten minutes.
     pub fn committing_clients(&self, topic: &str, id: Uuid) -> Vec<Arc<str>> {
         self.standalone.committing_clients(topic, id)
     }

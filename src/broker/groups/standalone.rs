@@ -280,6 +280,10 @@ impl StandaloneConsumers {
         committing.map(|fetcher| fetcher.name).collect()
     }
 
+    pub fn take_begun(&self) -> BTreeSet<Uuid> {
+        self.fetchers.take_begun()
+    }
+
     pub fn fetched_by_groups(&self, topic: &str, id: Uuid) -> FetchedByGroups {
         let fetchers = self.fetchers.on(topic, id, self.runtime.now().monotonic_ms);
         FetchedByGroups::from_fetchers(&self.runtime.coordinator(), topic, &fetchers)
@@ -308,12 +312,28 @@ impl StandaloneConsumers {
         }
     }
 
+    /// Also attributes the fetches of live members to their groups. A member of a quiet topic commits nothing, so if it
+    /// dies, nothing else shows that it had a group.
     fn consumers_on(&self, topic: &str, id: Uuid, now_ms: i64) -> Vec<StandaloneConsumer> {
-        let fetchers = self.fetchers.on(topic, id, now_ms).into_iter();
+        let fetchers = self.fetchers.on(topic, id, now_ms);
+        let (mut consumers, mut members) = (Vec::new(), Vec::new());
         let coordinator = self.runtime.coordinator();
-        let consumers =
-            fetchers.filter_map(|fetcher| StandaloneConsumer::from_fetcher(&coordinator, topic, id, fetcher));
-        consumers.collect()
+        for fetcher in fetchers {
+            let client = ClientIdentity {
+                id: Arc::clone(&fetcher.client_id),
+                host: Arc::clone(&fetcher.host),
+                connection: 0,
+                principal: fetcher.principal.clone(),
+            };
+            let live = coordinator.members_at(topic, &client.id, &client.host, &client.principal);
+            members.extend(live.into_iter().map(|member| (client.clone(), member)));
+            consumers.extend(StandaloneConsumer::from_fetcher(&coordinator, topic, id, fetcher));
+        }
+        drop(coordinator);
+        for (client, member) in members {
+            self.fetchers.attribute(&client, &member, [topic], now_ms);
+        }
+        consumers
     }
 
     /// What should be stored now.

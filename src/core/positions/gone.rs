@@ -1,8 +1,10 @@
 //! Puts readers that are gone among those that the storage shows.
+use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
 use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
+use super::uncommitted::is_same_consumer;
 use super::{KnownPosition, Sighting, step};
 use crate::contract::{ReaderKind, ReadersPolicy};
 use crate::retention::{Position, PositionState, Reader, Reading, Role, is_throwaway};
@@ -119,7 +121,11 @@ pub fn add_gone(readers: &mut Vec<Reader>, gone: &[Reader]) {
     }
     let key = |reader: &Reader| (reader.kind, Arc::clone(&reader.name));
     let mut places: HashMap<_, usize> = readers.iter().map(key).zip(0..).collect();
-    for remembered in gone {
+    let gone = Vec::from_iter(
+        gone.iter()
+            .filter_map(|remembered| unless_resumed(remembered, readers)),
+    );
+    for remembered in gone.iter().map(AsRef::as_ref) {
         let place = *places.entry(key(remembered)).or_insert_with(|| {
             readers.push(remembered.clone());
             readers.len() - 1
@@ -133,4 +139,27 @@ pub fn add_gone(readers: &mut Vec<Reader>, gone: &[Reader]) {
             }
         }
     }
+}
+
+/// A remembered consumer without a group, less the partitions that it fetches now from any address. `None` if that leaves
+/// none.
+fn unless_resumed<'a>(remembered: &'a Reader, shown: &[Reader]) -> Option<Cow<'a, Reader>> {
+    if remembered.kind != ReaderKind::Fetcher {
+        return Some(Cow::Borrowed(remembered));
+    }
+    let mut rest = remembered.clone();
+    let instances = shown
+        .iter()
+        .filter(|reader| reader.kind == rest.kind && is_same_consumer(&reader.name, &remembered.name));
+    for instance in instances {
+        for (last, fetched) in rest.positions.iter_mut().zip(&instance.positions) {
+            if matches!(fetched.state, PositionState::At(_)) {
+                *last = Position::default();
+            }
+        }
+    }
+    rest.positions
+        .iter()
+        .any(|last| last.is_gone())
+        .then_some(Cow::Owned(rest))
 }

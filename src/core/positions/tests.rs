@@ -126,3 +126,72 @@ fn a_reader_without_commits_is_followed_until_it_commits_expires_or_is_ignored()
     });
     assert_eq!(gone(&known, &policy), []);
 }
+
+/// The name and the position on each of two partitions of all that count once the consumers of `runs` have fetched in
+/// turn, while those of the last run are in view.
+fn after_runs(runs: &[&[(&str, [PositionState; 2])]]) -> Vec<(String, Vec<PositionState>)> {
+    let (mut known, policy, mut shown) = (
+        UncommittedReaders::default(),
+        ReadersPolicy::default(),
+        Vec::new(),
+    );
+    for run in runs {
+        shown = Vec::from_iter(
+            run.iter()
+                .map(|(name, positions)| Reader::fetcher(name, *positions)),
+        );
+        known.remember_consumers(&shown, &policy, 0);
+        known.follow(&shown, 0);
+    }
+    add_gone(&mut shown, &known.as_gone(2, &policy, |_| Some(0..100)));
+    let states = |reader: &Reader| reader.positions.iter().map(|one| one.state).collect();
+    shown
+        .iter()
+        .map(|reader| (reader.name.to_string(), states(reader)))
+        .collect()
+}
+
+#[test]
+fn a_consumer_without_a_group_is_known_by_its_client_id_and_user() {
+    use PositionState::{At, Gone};
+    let first = [("export@10.0.0.1 (User:a@b.c)", [At(10); 2])];
+    let moved = "export@::1 (User:a@b.c)";
+    assert_eq!(
+        after_runs(&[&first, &[(moved, [At(20); 2])], &[]]),
+        [(moved.to_owned(), vec![Gone(20); 2])]
+    );
+    for other in [
+        "export@10.0.0.1",
+        "export@10.0.0.1 (User:x@b.c)",
+        "import@10.0.0.1 (User:a@b.c)",
+    ] {
+        let counted = after_runs(&[&first, &[(other, [At(20); 2])], &[]]);
+        assert_eq!(counted.len(), 2, "{other}");
+    }
+    assert_eq!(after_runs(&[&[("kowl@10.0.0.1", [At(10); 2])], &[]]), []);
+}
+
+#[test]
+fn the_slowest_instance_of_a_consumer_counts_and_none_is_gone_while_it_fetches() {
+    use PositionState::{Absent, At, Gone};
+    let instances = [
+        ("job@10.0.0.1", [At(10), At(5)]),
+        ("job@10.0.0.2", [At(30), Absent]),
+    ];
+    let states =
+        |counted: Vec<(String, Vec<PositionState>)>| Vec::from_iter(counted.into_iter().map(|one| one.1));
+    assert_eq!(
+        states(after_runs(&[&instances])),
+        [[At(10), At(5)], [At(30), Absent]]
+    );
+    assert_eq!(states(after_runs(&[&instances, &[]])), [[Gone(10), Gone(5)]]);
+}
+
+#[test]
+fn consumers_with_ever_new_client_ids_leave_a_place_for_one_that_blocks_a_change() {
+    let (mut known, policy) = (UncommittedReaders::default(), ReadersPolicy::default());
+    let consumer = |number| Reader::fetcher(&format!("job-{number}@10.0.0.1"), [PositionState::At(0)]);
+    assert!(known.remember_consumers(&Vec::from_iter((0..200).map(consumer)), &policy, 0));
+    known.remember(&consumer(199), &policy, 0);
+    assert!(known.contains(ReaderKind::Fetcher, "job-199@10.0.0.1"));
+}

@@ -1,8 +1,10 @@
 //! Readers that have no commit, and so leave no trace when they stop: consumers without a group, groups that have
 //! only been assigned, and mirrors whose syncs become unreadable.
 //!
-//! A group is remembered once it is assigned. Most of the others only have a look, so they are remembered once they have
+//! A group is remembered once it is assigned, a consumer without a group once it has fetched, and a mirror once it has
 //! blocked a change. Each is kept for as long as the offsets of a stopped group would last.
+use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::ops::Range;
 
 use schemars::JsonSchema;
@@ -14,8 +16,26 @@ use crate::retention::{Position, PositionState, Reader, has_throwaway_name};
 
 /// The most readers that are remembered of one topic.
 const MAX_READERS: usize = 100;
+/// So many of those places are left to readers that block a change, because a client may take a new id at each start.
+const RESERVED_FOR_BLOCKERS: usize = 20;
 
-/// The readers of one topic that have blocked a change without a commit.
+/// The client id and the user in the name of a consumer without a group, `id@address` or `id@address (User:NAME)`. Both
+/// may contain an `@`.
+fn client_and_user(name: &str) -> Option<(&str, &str)> {
+    name.match_indices('@').find_map(|(at, _)| {
+        let (client_id, rest) = name.split_at(at);
+        let (address, user) = rest.split_at(rest.find(' ').unwrap_or(rest.len()));
+        let address = address.trim_matches(['@', '[', ']']);
+        address.parse::<IpAddr>().is_ok().then_some((client_id, user))
+    })
+}
+
+/// Whether two names are those of one consumer without a group. A job may have another address at each run.
+pub(super) fn is_same_consumer(name: &str, other: &str) -> bool {
+    name == other || client_and_user(name).is_some_and(|found| Some(found) == client_and_user(other))
+}
+
+/// The readers of one topic that are remembered without a commit.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UncommittedReaders(pub Vec<UncommittedReader>);
 
@@ -69,20 +89,38 @@ impl UncommittedReaders {
             name: reader.name.to_string(),
             positions: Vec::new(),
         };
-        new.follow(reader, now_ms);
+        new.follow(&[reader], now_ms);
         if !new.positions.is_empty() && self.0.len() < MAX_READERS {
             self.0.push(new);
         }
     }
 
+    /// Remembers the consumers without a group among the `shown` readers, except topic browsers. Returns whether it has
+    /// left one out that `policy` ignores, or for which there is no place.
+    pub fn remember_consumers(&mut self, shown: &[Reader], policy: &ReadersPolicy, now_ms: i64) -> bool {
+        let consumers = shown.iter().filter(|reader| {
+            reader.kind == ReaderKind::Fetcher
+                && !reader.is_throwaway()
+                && client_and_user(&reader.name).is_some()
+        });
+        let mut has_left_out = false;
+        for consumer in consumers {
+            if !policy.ignores(&consumer.name) && self.0.len() < MAX_READERS - RESERVED_FOR_BLOCKERS {
+                self.remember(consumer, policy, now_ms);
+            }
+            has_left_out |= !self.contains(consumer.kind, &consumer.name);
+        }
+        has_left_out
+    }
+
     /// Moves on those that are among the `shown` readers, and forgets those that have committed.
     pub fn follow(&mut self, shown: &[Reader], now_ms: i64) {
         self.0.retain_mut(|known| {
-            let reader = shown.iter().find(|reader| known.is(reader.kind, &reader.name));
-            reader.inspect(|reader| known.follow(reader, now_ms));
+            let instances = Vec::from_iter(shown.iter().filter(|reader| known.is(reader.kind, &reader.name)));
+            known.follow(&instances, now_ms);
             // Release 0.6.0 has stored web UIs too.
             let is_ui = known.kind == ReaderKind::Fetcher && has_throwaway_name(known.kind, &known.name);
-            !is_ui && !reader.is_some_and(has_commit)
+            !is_ui && !instances.into_iter().any(has_commit)
         });
     }
 
@@ -142,7 +180,8 @@ impl UncommittedReaders {
 
 impl UncommittedReader {
     pub fn is(&self, kind: ReaderKind, name: &str) -> bool {
-        self.kind == kind && self.name == name
+        self.kind == kind
+            && (self.name == name || (kind == ReaderKind::Fetcher && is_same_consumer(&self.name, name)))
     }
 
     /// By partition, the first offset that it had not read, where it had begun.
@@ -163,8 +202,15 @@ impl UncommittedReader {
             .binary_search_by_key(&partition, |last| last.partition)
     }
 
-    fn follow(&mut self, reader: &Reader, now_ms: i64) {
-        for (partition, position) in (0..).zip(&reader.positions) {
+    /// A consumer without a group has an instance for each of its addresses. On each partition the slowest counts.
+    fn follow(&mut self, instances: &[&Reader], now_ms: i64) {
+        let last_seen_ms = |reader: &&&Reader| reader.positions.iter().map(|one| one.updated_ms).max();
+        if let Some(latest) = instances.iter().max_by_key(last_seen_ms) {
+            (*latest.name).clone_into(&mut self.name);
+        }
+        let mut followed = BTreeSet::new();
+        let positions = instances.iter().flat_map(|reader| (0..).zip(&reader.positions));
+        for (partition, position) in positions {
             let seen = UncommittedPosition {
                 partition,
                 next: match position.state {
@@ -178,8 +224,12 @@ impl UncommittedReader {
                     position.updated_ms
                 },
             };
+            let is_first = followed.insert(partition);
             match self.place_of(partition) {
-                Ok(place) => self.positions[place] = seen,
+                Ok(place) if is_first || seen.next < self.positions[place].next => {
+                    self.positions[place] = seen
+                }
+                Ok(_) => {}
                 Err(place) => self.positions.insert(place, seen),
             }
         }

@@ -1,6 +1,6 @@
-//! The consumers without a group that have blocked a change or trim. The broker knows such a consumer for ten minutes
-//! after a fetch; here it is kept for as long as the offsets of a stopped group last, also over a restart.
-use std::collections::HashMap;
+//! The consumers without a group, except topic browsers. The broker knows such a consumer for ten minutes after a
+//! fetch; here it is kept for as long as the offsets of a stopped group last, also over a restart.
+use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -30,6 +30,8 @@ pub(crate) struct RememberedConsumers {
     known: Mutex<HashMap<Uuid, UncommittedReaders>>,
     /// What the store has, each with when it was written. It is locked first, and during a write.
     stored: Mutex<HashMap<Uuid, (UncommittedReaders, i64)>>,
+    /// The topics with a consumer in view that could not be remembered yet.
+    left_out: Mutex<BTreeSet<Uuid>>,
 }
 
 impl RememberedConsumers {
@@ -48,6 +50,7 @@ impl RememberedConsumers {
         Ok(Self {
             stored: Mutex::new(stored.collect()),
             known: Mutex::new(known),
+            left_out: Mutex::default(),
             store,
         })
     }
@@ -93,7 +96,7 @@ impl RememberedConsumers {
                 false => batch.put_json(Table::Engine, key, &known),
             };
             if let Err(error) = self.store.write_blocking(batch) {
-                return tracing::warn!(%error, "cannot store the consumers without a group that have blocked a change");
+                return tracing::warn!(%error, "cannot store the consumers without a group");
             }
             (*stored, *stored_ms) = (known, now_ms);
         }
@@ -104,7 +107,8 @@ impl RememberedConsumers {
     }
 }
 
-/// Remembers the consumers without a group that block a change with these `losses`. Blocks.
+/// Remembers the consumers without a group that block a change with these `losses`, before the next tick and also where
+/// a topic has many. Blocks.
 pub(crate) fn remember_blockers(sources: &TopicReaders, topic: &TopicState, losses: &Losses) {
     let totals = losses.totals();
     let consumers = totals.iter().filter(|total| total.kind == ReaderKind::Fetcher);
@@ -141,16 +145,23 @@ fn remember<'a>(sources: &TopicReaders, topic: &TopicState, consumers: impl Iter
     });
 }
 
-/// Moves the remembered consumers on to their last fetches, and forgets those of deleted topics. Returns the topics
-/// on which one has turned out to have a group. Blocks.
+/// Remembers new consumers, moves the remembered ones on to their last fetches, and forgets those of deleted topics.
+/// Returns the topics on which one has turned out to have a group. Blocks.
 pub(crate) fn follow_consumers(sources: &TopicReaders, catalog: &Catalog) -> Vec<String> {
     let (mut changed, now_ms) = (Vec::new(), sources.clock.wall_ms());
-    for id in sources.consumers.topics() {
+    let mut topics = sources.groups.take_begun_topics();
+    topics.append(&mut sources.consumers.left_out.lock());
+    topics.extend(sources.consumers.topics());
+    for id in topics {
         sources.consumers.update(id, now_ms, |known| {
             let Some(topic) = catalog.by_id(id) else {
                 return known.0.clear();
             };
-            let (name, observed, count) = (&topic.record.name, sources.observed(&topic), known.0.len());
+            let (name, observed) = (&topic.record.name, sources.observed(&topic));
+            if known.remember_consumers(&observed, &topic.record.readers, now_ms) {
+                sources.consumers.left_out.lock().insert(id);
+            }
+            let count = known.0.len();
             known.follow(&observed, now_ms);
             let committing = sources.groups.committing_clients(name, id);
             known

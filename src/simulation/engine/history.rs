@@ -333,6 +333,11 @@ impl History {
         }
         self.finish_flush().await;
         self.sidecar.engine.tick().await;
+        if self.sidecar.engine.remembers_consumer(TOPIC, JOB) {
+            self.ledger.remember_consumer()?;
+        } else {
+            self.ledger.check_unremembered()?;
+        }
         let events = self.take_events();
         self.ledger.tick(&events)
     }

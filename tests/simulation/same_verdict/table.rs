@@ -179,8 +179,7 @@ impl History {
             (Kind::Required | Kind::Declared, _)
             | (_, End::Runs)
             | (Kind::Group(_), End::Stops | End::Expires | End::ExpiresTwice | End::IsResetAndExpires)
-            | (Kind::Throwaway | Kind::WithoutCommits, End::Stops) => true,
-            (Kind::WithoutGroup, End::Stops) => self.unread == Unread::Blocking,
+            | (Kind::Throwaway | Kind::WithoutCommits | Kind::WithoutGroup, End::Stops) => true,
             _ => false,
         }
     }
@@ -192,7 +191,7 @@ impl History {
             (Kind::WithoutCommits, End::IsDeleted, _) => {
                 Some("Kafka keeps no subscription once the members have left")
             }
-            (Kind::WithoutGroup, End::Stops, Unread::Blocking) => Some("Kafka shows no fetches"),
+            (Kind::WithoutGroup, End::Stops, _) => Some("Kafka shows no fetches"),
             (Kind::DeclaredWithChange, _, Unread::Left)
                 if self.restarts && self.change == Change::Lowering =>
             {

@@ -112,20 +112,26 @@ impl Ledger {
             .commit(group, offsets, self.topic().logs.len(), self.now_ms)
     }
 
-    /// The engine remembers the consumer without a group. It may begin to only while that has records to read.
+    /// The engine remembers the consumer without a group. It may begin to only while that is in view.
     pub fn remember_consumer(&mut self) -> Checked {
         if !self.readers.remembered.is_empty() {
             return Ok(());
         }
         self.readers.remembered = self.readers.fetches(self.now_ms).collect();
-        let mut fetches = self.readers.remembered.iter();
         ensure(
-            fetches.any(|(partition, fetch)| {
-                let log = &self.topic().logs[*partition];
-                log.place(fetch.offset) < Some(log.end())
-            }),
+            !self.readers.remembered.is_empty(),
             Breach::NeedlessBlock,
-            format_args!("a consumer is remembered that cannot have blocked a change"),
+            format_args!("a consumer is remembered that has not fetched"),
+        )
+    }
+
+    /// After a tick, the engine has to remember the consumer without a group, if that is in view and not ignored.
+    pub fn check_unremembered(&self) -> Checked {
+        let is_in_view = self.readers.fetches(self.now_ms).next().is_some();
+        ensure(
+            !is_in_view || readers::is_ignored(self.policy(), super::clients::JOB),
+            Breach::Forgotten,
+            format_args!("a consumer has fetched and is not remembered"),
         )
     }
 
