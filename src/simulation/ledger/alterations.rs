@@ -6,7 +6,7 @@ use tidemark_core::settings::Overrides;
 use tidemark_protocol::admin::ConfigEdit;
 
 use super::{Breach, Checked, Ledger, Sent, TopicLogs, any_passes};
-use crate::log::{CLEANUP_POLICY, DAY_MS, Limits, Log, RECORD_BYTES, Record};
+use crate::log::{CLEANUP_POLICY, DAY_MS, Limits, Log, RECORD_BYTES, Record, STOPPED_MARGIN_MS};
 use crate::spec::Terms;
 use crate::writes::edited;
 
@@ -292,7 +292,7 @@ impl Ledger {
             if terms.spec.headroom_s.is_none() && !terms.accepts_loss() {
                 let starts = [start, log.on_disk_from.clamp(start, offsets.end)];
                 any_passes(starts.into_iter().map(|start| {
-                    let last = lowering.last_taken(log, start..offsets.end, sent.checked_ms + DAY_MS);
+                    let last = lowering.last_taken(log, start..offsets.end, sent.checked_ms + STOPPED_MARGIN_MS);
                     self.spares_stopped(sent, terms, (partition, log), last)
                 }))?;
             }

@@ -27,7 +27,7 @@ use super::limits::UNLIMITED;
 use super::operator::Resource;
 use super::restarts::Volatile;
 use crate::ledger::{Breach, Checked, Totals, Violation};
-use crate::log::DAY_MS;
+use crate::log::STOPPED_MARGIN_MS;
 
 /// Who has acted since the ledger last saw the topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -219,7 +219,8 @@ impl Ledger {
                 .filter_map(|reader| reader.has_stopped)
                 .filter(|_| has_day),
         );
-        self.volatile.has_doubtful_job |= stopped.contains(&Certainty::Possible);
+        self.volatile.has_doubtful_job |= stopped.contains(&Certainty::Possible)
+            || (has_day && self.counted().iter().any(|reader| reader.runs_by_advance));
         self.volatile.fetches.extend(
             self.readers
                 .fetches(now_ms)
@@ -241,7 +242,7 @@ impl Ledger {
             + if stopped.is_empty() {
                 margin_ms(&topic.observed.readers_policy)
             } else {
-                DAY_MS
+                STOPPED_MARGIN_MS
             };
         self.volatile.has_pending_idle_roll |= topic.logs.iter().enumerate().any(|(partition, log)| {
             let limits = wanted[partition];

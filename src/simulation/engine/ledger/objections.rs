@@ -9,7 +9,7 @@ use super::readers::Counted;
 use super::topic::Topic;
 use crate::engine::clients::RECORD_BYTES;
 use crate::engine::limits::{Limits, TopicLimits, UNLIMITED};
-use crate::log::DAY_MS;
+use crate::log::STOPPED_MARGIN_MS;
 
 #[derive(Debug, Clone, Copy)]
 pub enum Change<'a> {
@@ -118,10 +118,10 @@ impl Trial<'_> {
         found
     }
 
-    /// A reader that has stopped keeps its records for a day. One that loses some sooner has the figures of those.
+    /// A reader that has stopped keeps its records for 23 hours. One that loses some sooner has the figures of those.
     fn add_stopped(&self, limits: &TopicLimits, found: &mut Objections) {
         let mut later = Trial {
-            margin_ms: DAY_MS,
+            margin_ms: STOPPED_MARGIN_MS,
             ..self.clone()
         };
         later.readers.retain(|reader| {
