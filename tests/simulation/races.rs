@@ -493,3 +493,22 @@ fn a_lowering_is_rolled_back_if_another_client_changes_the_policy_meanwhile() {
         assert_eq!(simulation.retention_days(), Some(50), "{}", simulation.trace());
     });
 }
+
+/// 1. The cluster has never had a transaction, and the last two records of a log are deleted unread.
+/// 2. The next poll has read groups and logs when the brokers begin to list no topic.
+/// 3. It finds no `__transaction_state` and no `__consumer_offsets`, as on a service that hides both and may have markers.
+#[test]
+fn brokers_that_start_during_a_poll_make_no_markers_of_lost_records() {
+    for requests in 1..25 {
+        play(UNTRIMMED, async |simulation| {
+            commit(simulation, "billing", 8);
+            simulation.wait(25).await;
+            simulation.world().purge(0, 10);
+            after_requests(simulation, requests).await;
+            simulation.world().cluster.start_empty(300);
+            simulation.wait(30).await;
+            let lost = simulation.events(EventKind::RecordsLost);
+            assert_eq!(lost.len(), 1, "{requests}: {}", simulation.trace());
+        });
+    }
+}

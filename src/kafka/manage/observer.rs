@@ -194,7 +194,7 @@ impl Observer {
             let mut state = self
                 .observe(declared, is_wide, self.scope.records.states.register())
                 .await?;
-            state.may_have_transactions = may_have_transactions(&self.client, &state.cluster).await?;
+            state.may_have_transactions = may_have_transactions(&self.client, &state).await?;
             self.with_settings(Arc::new(state)).await
         };
         let snapshot = Box::pin(polled).await;

@@ -102,6 +102,8 @@ pub struct ClusterGroups {
     members: BTreeMap<Arc<str>, (u32, Vec<String>)>,
     /// Whether there are groups although the brokers deny that `__consumer_offsets` exists.
     without_offsets_topic: bool,
+    /// Whether the brokers have shown that topic.
+    pub(super) has_offsets_topic: bool,
     /// The commits that have a leader epoch, until they are compared with the logs.
     pub(super) epoch_commits: Vec<EpochCommit>,
     /// Commits at the very end of a past epoch. If one names the last record that was read, that record was cut off.
@@ -246,6 +248,7 @@ impl ClusterGroups {
             changelogs,
             without_offsets_topic: !listings.is_empty()
                 && coordinators.as_ref().is_ok_and(BTreeMap::is_empty),
+            has_offsets_topic: coordinators.as_ref().is_ok_and(|found| !found.is_empty()),
             epoch_commits,
             lacks_barrier: !client.has_stable_reads(),
             incomplete,

@@ -195,7 +195,7 @@ impl Surveyor {
         let mut state = state?;
         state.add_published(&self.register, clock.wall_ms());
         let polled_at = Instant::now();
-        state.may_have_transactions = may_have_transactions(client, &state.cluster).await?;
+        state.may_have_transactions = may_have_transactions(client, &state).await?;
         for topic in request.topics.iter().flatten() {
             match state.topics.get(topic) {
                 _ if state.lacks(topic) => return Err(SurveyError::NoSuchTopic(topic.to_string())),
