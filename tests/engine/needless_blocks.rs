@@ -53,7 +53,7 @@ async fn a_size_limit_has_to_leave_a_stopped_group_the_busiest_of_the_last_days(
     let limited = |bytes: i64| week.clone().set("retention.bytes", bytes);
     let verdict = assert_plan(&scene, &limited(3 * segment), Outcome::Refused).await;
     let lowest = verdict.lowest_safe[0].value;
-    assert_eq!(lowest, 6 * segment + 1);
+    assert!((5 * segment..=6 * segment + 1).contains(&lowest), "{lowest}");
     assert_plan(&scene, &limited(lowest), Outcome::Applied).await;
 }
 

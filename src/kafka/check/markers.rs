@@ -184,7 +184,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
 /// The offset below which the change may delete a marker whose reader has proofs for all its records. Those proofs
 /// cover the size rule, unless there is no record to prove anything of.
 fn markers_go_below(prover: &Prover, log: &ObservedLog) -> i64 {
-    let (change, bounds) = (&prover.change, &log.bounds);
+    let (change, bounds) = (prover.change.on(log), &log.bounds);
     let is_tiny = |limit: i64| limit <= bounds.arrivals_bytes.saturating_add(MARKER_BYTES.into());
     if change.size && change.limits.size_limit_bytes.is_some_and(is_tiny) {
         bounds.high_watermark

@@ -42,6 +42,15 @@ impl PartitionView<'_> {
         (self.in_force, lowered)
     }
 
+    /// The partition as if it grew steadily by what a day is expected to bring.
+    #[must_use]
+    pub fn at_daily_rate(&self, now_ms: i64) -> Self {
+        Self {
+            bytes_per_second: self.growth(&self.in_force, now_ms).expected_bytes_per_second(),
+            ..*self
+        }
+    }
+
     /// The bytes that the active segment takes for certain within `period`.
     fn room_in_active(&self, rules: &Rules, period: CheckPeriod) -> i64 {
         let since_ms = self.active_since_ms.unwrap_or(period.now_ms);
@@ -53,7 +62,7 @@ impl PartitionView<'_> {
     }
 
     /// How the partition has grown, for a change to the `proposed` rules.
-    pub(in crate::retention) fn growth(&self, proposed: &Rules, now_ms: i64) -> LogGrowth {
+    fn growth(&self, proposed: &Rules, now_ms: i64) -> LogGrowth {
         // No age limit deletes a segment with a timestamp of the future, or any segment after it.
         let future_ms = now_ms.saturating_add(CLOCK_TOLERANCE_MS);
         let is_in_time = self.profile.first_reaching(future_ms).is_none();

@@ -82,7 +82,10 @@ impl ProposedChange<'_> {
         let slowest = idle.first()?.next;
         let mut time_left = self
             .logs
-            .view(partition, |view| view.time_left(slowest, period.now_ms))
+            .view(partition, |view| {
+                view.at_daily_rate(period.now_ms)
+                    .time_left(slowest, period.now_ms)
+            })
             .flatten();
         if let Some(lag_ms) = lag_ms {
             let positions = BTreeSet::from_iter(idle.iter().map(|one| one.next));

@@ -64,8 +64,12 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             let (before, after) = (before.rules, after.rules);
             let kept_ms = before.age_limit_ms().map_or(margin_ms, |ms| ms.min(margin_ms));
             age_ms = age_ms.max(is_lower(after.age_limit_ms(), Some(kept_ms)).then_some(kept_ms));
-            let rates = partitions.iter().map(|checked| checked.log.bytes_per_second);
-            let grown = rates.max().unwrap_or(0).saturating_mul(kept_ms / 1_000);
+            let limit = after.size_limit_bytes().unwrap_or(i64::MAX);
+            let growths = partitions.iter().map(|checked| checked.log.growth);
+            let grown = growths
+                .map(|growth| growth.bytes_against(limit, margin_ms))
+                .max()
+                .unwrap_or(0);
             let kept = before.size_limit_bytes().map_or(grown, |limit| limit.min(grown));
             bytes = bytes.max(is_lower(after.size_limit_bytes(), Some(kept)).then_some(kept));
         }
