@@ -4,7 +4,6 @@
 //! A group is remembered once it is assigned, a consumer without a group once it has fetched, and a mirror once it has
 //! blocked a change. Each is kept for as long as the offsets of a stopped group would last.
 use std::collections::BTreeSet;
-use std::net::IpAddr;
 use std::ops::Range;
 
 use schemars::JsonSchema;
@@ -12,23 +11,12 @@ use serde::{Deserialize, Serialize};
 
 use super::gone::{counted_at, outlasts_its_offsets};
 use crate::contract::{ReaderKind, ReadersPolicy};
-use crate::retention::{Position, PositionState, Reader, has_throwaway_name};
+use crate::retention::{Position, PositionState, Reader, client_and_user, has_throwaway_name};
 
 /// The most readers that are remembered of one topic.
 const MAX_READERS: usize = 100;
 /// So many of those places are left to readers that block a change, because a client may take a new id at each start.
 const RESERVED_FOR_BLOCKERS: usize = 20;
-
-/// The client id and the user in the name of a consumer without a group, `id@address` or `id@address (User:NAME)`. Both
-/// may contain an `@`.
-fn client_and_user(name: &str) -> Option<(&str, &str)> {
-    name.match_indices('@').find_map(|(at, _)| {
-        let (client_id, rest) = name.split_at(at);
-        let (address, user) = rest.split_at(rest.find(' ').unwrap_or(rest.len()));
-        let address = address.trim_matches(['@', '[', ']']);
-        address.parse::<IpAddr>().is_ok().then_some((client_id, user))
-    })
-}
 
 /// Whether two names are those of one consumer without a group. A job may have another address at each run.
 pub(super) fn is_same_consumer(name: &str, other: &str) -> bool {

@@ -66,6 +66,7 @@ pub(crate) use rules::is_for_ever;
 pub use rules::{Rules, is_lower};
 pub use size_limit::check_size_limit;
 pub use stopped::{IdleReader, StoppedReaders};
+pub(crate) use throwaway::client_and_user;
 pub use throwaway::{Runs, has_throwaway_name, is_throwaway, is_uuid};
 pub(crate) use vanished::released_by_ignoring;
 pub use vanished::{LastPosition, VanishCause, VanishedGroup, released_by_absence};

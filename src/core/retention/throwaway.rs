@@ -1,5 +1,7 @@
-//! Readers whose name shows that somebody only inspects a topic. They count while the storage shows them, and are
-//! neither remembered nor reported once they have ended.
+//! Readers whose name shows that somebody only inspects a topic. A group with one of the fixed names counts while it
+//! has members, and any other while the storage shows it. None is remembered or reported once it has ended.
+use std::net::IpAddr;
+
 use super::activity::Membership;
 use crate::contract::ReaderKind;
 use crate::names::matches;
@@ -39,11 +41,22 @@ pub fn has_throwaway_name(kind: ReaderKind, name: &str) -> bool {
     let is_among = |patterns: &[&str], name: &str| patterns.iter().any(|pattern| matches(pattern, name));
     match kind {
         ReaderKind::Group | ReaderKind::Share => is_uuid(name) || is_among(&GROUPS, name),
-        ReaderKind::Fetcher => name
-            .rsplit_once('@')
-            .is_some_and(|(client_id, _)| is_among(&CLIENT_IDS, client_id)),
+        ReaderKind::Fetcher => {
+            client_and_user(name).is_some_and(|(client_id, _)| is_among(&CLIENT_IDS, client_id))
+        }
         ReaderKind::Required | ReaderKind::Declared | ReaderKind::Mirror => false,
     }
+}
+
+/// The client id and the user in the name of a consumer without a group, `id@address` or `id@address (User:NAME)`. Both
+/// may contain an `@`.
+pub(crate) fn client_and_user(name: &str) -> Option<(&str, &str)> {
+    name.match_indices('@').find_map(|(at, _)| {
+        let (client_id, rest) = name.split_at(at);
+        let (address, user) = rest.split_at(rest.find(' ').unwrap_or(rest.len()));
+        let address = address.trim_matches(['@', '[', ']']);
+        address.parse::<IpAddr>().is_ok().then_some((client_id, user))
+    })
 }
 
 /// Programs that want a new group at each start often name it so.
@@ -113,6 +126,7 @@ mod tests {
             ("kafbat-ui-consumer-1798965837932@::1", true),
             ("kafdrop-consumer@10.0.0.7", true),
             ("tidemark@10.0.0.7", true),
+            ("kowl@10.0.0.7 (User:ann@example.com)", true),
             ("tidemark-export@10.0.0.7", false),
             ("kowloon-export@10.0.0.7", false),
             ("rdkafka@10.0.0.7", false),
