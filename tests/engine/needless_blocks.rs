@@ -66,3 +66,20 @@ async fn a_size_limit_passes_if_the_age_limit_keeps_the_topic_below_it() {
     assert_plan(&scene, &limited(3 * segment), Outcome::Applied).await;
     assert_plan(&scene, &limited(segment), Outcome::Refused).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_first_fetch_is_the_position_of_a_running_group_without_a_commit() {
+    for (first, outcome) in [(100, Outcome::Applied), (0, Outcome::Refused)] {
+        let mut scene = Scene::new().await;
+        scene.apply("t", &keep(30 * DAY)).await;
+        scene.ten_days("t", 0).await;
+        let mut member = join(&scene, "billing").await;
+        assert_plan(&scene, &keep(5 * DAY), Outcome::Refused).await;
+        member.fetch(0, first).await;
+        member.fetch(0, 100).await;
+        assert_plan(&scene, &keep(5 * DAY), outcome).await;
+        // Nothing says where it would begin again.
+        member.leave().await;
+        assert_plan(&scene, &keep(5 * DAY), Outcome::Refused).await;
+    }
+}

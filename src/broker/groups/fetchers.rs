@@ -35,6 +35,8 @@ const SHARDS: usize = 16;
 #[derive(Debug, Clone, Copy)]
 struct FetchedPosition {
     offset: i64,
+    /// The lowest offset of this connection, and of the closed ones that it has replaced.
+    began_at: i64,
     /// Monotonic: a step of the wall clock must not remove readers.
     at_ms: i64,
     wall_ms: i64,
@@ -109,6 +111,8 @@ pub struct Fetcher {
     pub members: BTreeSet<MemberKey>,
     /// Partition -> offset and wall-clock time of each connection's last fetch, the lowest offset first.
     pub positions: BTreeMap<i32, Vec<(Offset, Millis)>>,
+    /// Partition -> the lowest offset at which one of those connections began.
+    pub began_at: BTreeMap<i32, i64>,
     /// Its positions without a group before the engine started.
     pub restored: BTreeMap<i32, (Offset, Millis)>,
     /// Open connections that have one of `positions`.
@@ -202,6 +206,7 @@ impl Fetchers {
             .map(|(partition, (Offset(offset), Millis(wall_ms)))| {
                 let last = FetchedPosition {
                     offset: *offset,
+                    began_at: *offset,
                     at_ms: now.monotonic_ms,
                     wall_ms: *wall_ms,
                 };
@@ -222,7 +227,7 @@ impl Fetchers {
                 for (topic, partitions) in live.chain(&mut source.restored) {
                     for (partition, last) in partitions {
                         if log_end(*topic, *partition).is_some_and(|log_end| last.offset > log_end) {
-                            last.offset = 0;
+                            (last.offset, last.began_at) = (0, 0);
                         }
                     }
                 }
@@ -289,11 +294,15 @@ impl Fetchers {
             };
             let last = FetchedPosition {
                 offset: position.offset,
+                began_at: position.offset,
                 at_ms: now.monotonic_ms,
                 wall_ms: now.wall_ms,
             };
             let before = match partitions.get_mut(&position.partition) {
-                Some(known) => Some(std::mem::replace(known, last)),
+                Some(known) => {
+                    let began_at = known.began_at.min(last.began_at);
+                    Some(std::mem::replace(known, FetchedPosition { began_at, ..last }))
+                }
                 None if !self.memory.reserve(&mut source.charge, POSITION) => {
                     overflow(position);
                     continue;
@@ -395,6 +404,11 @@ impl Fetchers {
                     .connections
                     .values()
                     .filter_map(|one| one.topics.get(&topic_id));
+                let mut began_at = BTreeMap::new();
+                for (partition, last) in fetches.clone().flatten() {
+                    let lowest = began_at.entry(*partition).or_insert(last.began_at);
+                    *lowest = last.began_at.min(*lowest);
+                }
                 let newest_ms = fetches.flat_map(BTreeMap::values).map(|last| last.at_ms).max();
                 let since_ms =
                     newest_ms.map_or(since_ms, |ms| since_ms.min(ms.saturating_sub(LAST_FETCHES_MS)));
@@ -410,6 +424,7 @@ impl Fetchers {
                     principal: principal.clone(),
                     members: members.collect(),
                     positions,
+                    began_at,
                     restored,
                     open_connections,
                 });
@@ -477,7 +492,7 @@ fn recent(
 
 /// Removes positions of closed connections that are not beyond those of the client's new connection.
 fn supersede(source: &mut FetchSource, by: u64, positions: &[FetchPosition]) -> usize {
-    let mut removed = 0;
+    let mut removed = Vec::new();
     for (id, connection) in &mut source.connections {
         if *id == by || !connection.closed {
             continue;
@@ -489,8 +504,8 @@ fn supersede(source: &mut FetchSource, by: u64, positions: &[FetchPosition]) -> 
                     .get(&position.partition)
                     .is_some_and(|last| last.offset <= position.offset)
                 {
-                    partitions.remove(&position.partition);
-                    removed += 1;
+                    let last = partitions.remove(&position.partition);
+                    removed.extend(last.map(|last| (position, last.began_at)));
                 }
                 if partitions.is_empty() {
                     topic.remove();
@@ -501,7 +516,14 @@ fn supersede(source: &mut FetchSource, by: u64, positions: &[FetchPosition]) -> 
     source
         .connections
         .retain(|id, connection| *id == by || !connection.topics.is_empty());
-    removed
+    for (position, began_at) in &removed {
+        let connection = source.connections.get_mut(&by);
+        let partitions = connection.and_then(|connection| connection.topics.get_mut(&position.topic_id));
+        if let Some(last) = partitions.and_then(|partitions| partitions.get_mut(&position.partition)) {
+            last.began_at = last.began_at.min(*began_at);
+        }
+    }
+    removed.len()
 }
 
 #[cfg(test)]

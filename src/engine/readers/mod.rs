@@ -9,6 +9,7 @@ pub(crate) mod trim;
 pub(crate) mod vanished;
 pub(crate) mod watch;
 
+use std::cell::LazyCell;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -17,8 +18,8 @@ use tidemark_broker::groups::{Groups, fetchers};
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
 use tidemark_core::positions::{add_gone, recall_expired};
 use tidemark_core::retention::{
-    Activities, CountedPosition, CountedReader, Headroom, HeadroomLeft, PositionState, Reader, Role, Rules,
-    counted_readers,
+    Activities, CountedPosition, CountedReader, Headroom, HeadroomLeft, PositionState, Reader, Reading, Role,
+    Rules, counted_readers,
 };
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::trim::headroom_until_expiry;
@@ -59,10 +60,33 @@ impl TopicReaders {
     /// are at `now_ms`.
     pub fn under(&self, topic: &TopicState, policy: &ReadersPolicy, now_ms: i64) -> Vec<Reader> {
         let mut readers = self.observed_under(topic, policy);
+        self.begin_at_first_fetches(&mut readers, topic, policy);
         recall_expired(&mut readers, policy, |partition| offsets(topic, partition));
         add_gone(&mut readers, &self.consumers_as_gone(topic, policy));
         readers.extend(declared::readers(topic, policy, now_ms));
         readers
+    }
+
+    /// A running group that began at the end of a quiet partition has nothing to commit there, so its first fetch is its
+    /// position. Later fetches do not move that, because a record is read only once it is committed.
+    fn begin_at_first_fetches(&self, readers: &mut [Reader], topic: &TopicState, policy: &ReadersPolicy) {
+        let fetched = LazyCell::new(|| self.fetched_by_groups(topic));
+        for group in readers
+            .iter_mut()
+            .filter(|reader| reader.kind == ReaderKind::Group)
+        {
+            for (partition, position) in (0..).zip(&mut group.positions) {
+                if position.state == PositionState::Assigned
+                    && let Some(log) = offsets(topic, partition)
+                    && let Some(first) = fetched.first_offset(&group.name, partition)
+                    && log.start < first
+                    && first <= log.end
+                {
+                    let reading = Reading::named(group.kind, &group.name, policy);
+                    position.state = PositionState::At(reading.commit_for(first));
+                }
+            }
+        }
     }
 
     /// The remembered consumers without a group, as they count where they are gone.
