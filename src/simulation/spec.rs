@@ -200,7 +200,9 @@ impl Terms {
                 .strip_suffix('*')
                 .map_or(pattern == group, |start| group.starts_with(start))
         };
-        !self.spec.ignored.is_some_and(matches) || self.required().any(|required| required == group)
+        // In a history, no console consumer with a commit has members.
+        let is_left_out = self.spec.ignored.is_some_and(matches) || matches("console-consumer-*");
+        !is_left_out || self.required().any(|required| required == group)
     }
 
     pub fn accepts_loss(self) -> bool {

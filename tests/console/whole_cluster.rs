@@ -31,7 +31,7 @@ const COMMITS: [(&str, &str, &[i64]); 7] = [
     ("shipping", "orders", &[10, 10, 9]),
     ("billing", "payments", &[1, 8]),
     ("analytics", "clicks", &[9, 9, 10, 10, 8, 10]),
-    ("console-consumer-4711", "clicks", &[0]),
+    ("debug-4711", "clicks", &[0]),
     (HOSTILE, "payments", &[10, 10]),
     ("a/b?c", "payments", &[10, 10]),
 ];
@@ -168,7 +168,7 @@ fn every_topic_partition_and_group_of_a_cluster_is_shown_and_nothing_is_changed(
         let flags = [
             "--topics",
             topics,
-            "--ignore-group=console-consumer-*",
+            "--ignore-group=debug-*",
             "--console",
             &address,
         ];
@@ -213,13 +213,13 @@ fn every_topic_partition_and_group_of_a_cluster_is_shown_and_nothing_is_changed(
     );
 
     browser.on("click", "#topics tr:has-text('clicks') a:text-is('9d')");
-    browser.sees("ignored group console-consumer-4711 would lose 1 unread record");
+    browser.sees("ignored group debug-4711 would lose 1 unread record");
     browser.on("find", "#partitions tr.chosen:has(a:text-is('4'))");
     browser.on("click", "#partitions a:text-is('0')");
     has_rows(
         &mut browser,
         "safe",
-        &[("#readers tr", &["console-consumer-4711", "ignored"])],
+        &[("#readers tr", &["debug-4711", "ignored"])],
     );
     browser.open("/topics/orders", json!({"width": 1280, "scheme": "dark"}));
     let unknown: &[&str] = &["archive", "no committed offset", "unknown"];

@@ -83,3 +83,17 @@ async fn the_first_fetch_is_the_position_of_a_running_group_without_a_commit() {
         assert_plan(&scene, &keep(5 * DAY), Outcome::Refused).await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_fixed_throw_away_name_blocks_a_change_only_while_it_has_members() {
+    let mut scene = Scene::new().await;
+    scene.apply("t", &keep(30 * DAY)).await;
+    scene.ten_days("t", 0).await;
+    let mut member = join(&scene, "anonymous.0b6c1c0e-5f0a-4d0e-9c53-7a1f6f1d2e3b").await;
+    assert_eq!(member.commit(0, 4).await, 0);
+    scene
+        .apply_expecting("t", &keep(5 * DAY), Outcome::Refused, "SlowReader")
+        .await;
+    member.leave().await;
+    scene.resumed("t").await;
+}

@@ -145,15 +145,15 @@ fn one_leads_all_answer_and_a_change_outlives_its_leader() {
 
     broker.declare(
         kube,
-        json!({"ignored": [{"group": "console-consumer-*", "reason": "by hand"}]}),
+        json!({"ignored": [{"group": "debug-*", "reason": "by hand"}]}),
     );
     apply(kube, "orders", &orders("7d"));
     ready(kube, "orders", "True/Applied");
     broker.fill();
-    broker.commit("console-consumer-4711", 0);
+    broker.commit("debug-4711", 0);
     broker.commit("billing", 3);
     let warned = until_warned(&scene, "orders", &orders("1d"), "blocked: billing ");
-    assert!(!warned.contains("console-consumer"), "{warned}");
+    assert!(!warned.contains("debug"), "{warned}");
     the_read_api_has_the_cluster(&api);
     assert_eq!(standby.writes(), 0.0);
     assert!(!standby.get("/metrics").body.contains("tidemark_cluster_up"));
@@ -161,20 +161,20 @@ fn one_leads_all_answer_and_a_change_outlives_its_leader() {
     // The defaults of the cluster count in admission and in a reconciliation, and an edit of them is enough.
     broker.commit("billing", 10);
     broker.declare(kube, json!({}));
-    until_warned(&scene, "orders", &orders("1d"), "blocked: console-consumer-4711 ");
+    until_warned(&scene, "orders", &orders("1d"), "blocked: debug-4711 ");
     apply(kube, "orders", &orders("1d"));
     ready(kube, "orders", "False/SlowReader");
     until("another certificate", TIMEOUT, || {
         stored_certificate(kube) != first_certificate
     });
-    until_warned(&scene, "orders", &orders("2h"), "blocked: console-consumer-4711 ");
+    until_warned(&scene, "orders", &orders("2h"), "blocked: debug-4711 ");
 
     // The leader dies with the lowering in force and not verified, and a reader is reset meanwhile.
     standby.signal(rustix::process::Signal::STOP);
     leader.arm("cluster::altered");
     broker.declare(
         kube,
-        json!({"ignored": [{"group": "console-consumer-*", "reason": "by hand"}]}),
+        json!({"ignored": [{"group": "debug-*", "reason": "by hand"}]}),
     );
     leader.wait_for_death("cluster::altered");
     assert_eq!(broker.retention().as_deref(), Some(DAY));
@@ -263,7 +263,7 @@ fn many_topics_are_recorded_a_few_at_a_time_and_without_conflicts(kube: &KubeApi
 
 /// The lowering that waits in mode Observe is checked against the reader that comes with mode Manage.
 fn one_edit_manages_and_adds_a_reader(kube: &KubeApi, broker: &Broker) {
-    let ignored = json!([{"group": "console-consumer-*"}]);
+    let ignored = json!([{"group": "debug-*"}]);
     broker.declare_in(kube, "Observe", json!({"ignored": ignored}));
     let generations = [
         "get",

@@ -47,7 +47,7 @@ impl Shop {
             "orders",
             12,
             &[19, 5, 0],
-            &[("analytics", 1), ("console-consumer-48213", 0), ("billing", 3)],
+            &[("analytics", 1), ("nightly-finance-export", 0), ("billing", 3)],
         );
         shop.topic("clicks", 12, &[3, 0], &[("export", 0)]);
         shop.topic("legacy", 12, &[3], &[("billing", 1)]);
@@ -325,7 +325,7 @@ mod needs_peers {
     #[ignore = "needs script"]
     fn tables_fit_80_and_160_columns() {
         let shop = Shop::with_four_topics();
-        shop.await_slowest("orders", "console-consumer-48213");
+        shop.await_slowest("orders", "nightly-finance-export");
         shop.await_slowest("clicks", "export");
         shop.await_slowest(LONG_TOPIC, LONG_GROUP);
         for columns in [80, 160] {

@@ -84,7 +84,7 @@ fn with_an_abandoned_group(home: &TempDir) -> Tidemark {
         &Runtime::new().unwrap(),
         run.bootstrap(),
         "orders",
-        "console-consumer-4711",
+        "c0ffee00-0000-4000-8000-000000004711",
     );
     run
 }
@@ -116,18 +116,18 @@ fn settings_are_planned_without_a_manifest_and_with_flags_on_readers() {
         assert_ends(set("361h --headroom 2h"), 2, &["SlowReader"]);
         // At offset 0, such a group has read the oldest record.
         assert_ends(set("10d"), 2, &["SlowReader"]);
-        assert_ends(set("10d --commit-last-read console-*"), 0, &["NoReadersKnown"]);
+        assert_ends(set("10d --commit-last-read c0ffee00-*"), 0, &["NoReadersKnown"]);
         assert_ends(
-            set("10d --commit-last-read console-* --require-group console-consumer-4711"),
+            set("10d --commit-last-read c0ffee00-* --require-group c0ffee00-0000-4000-8000-000000004711"),
             0,
             &["applies safely", "% of the topic"],
         );
         assert_ends(
-            set("604800 --ignore-group console-*"),
+            set("604800 --ignore-group c0ffee00-*"),
             0,
             &["10m 4s; did you mean seconds?"],
         );
-        let ignoring = "1d --ignore-group console-consumer-*";
+        let ignoring = "1d --ignore-group c0ffee00-*";
         assert_ends(set(ignoring), 0, &["NoReadersKnown"]);
         assert_ends(
             set(&format!("{ignoring} --when-none refuse")),
@@ -208,7 +208,7 @@ fn flags_on_readers_are_defaults_of_manifests_and_no_change_of_them() {
         ]);
         plan.args(flags.split(' ')).directory(home.path())
     };
-    let ignoring = "--ignore-group console-consumer-*";
+    let ignoring = "--ignore-group c0ffee00-*";
     let expected = [
         "it passes only with the flags on readers; an apply reports SlowReader",
         "unchanged: t1, t2, t3, t4, t5 and 2 more 1 warning, 7 unchanged; asked the engine at 127.0.0.1",

@@ -32,7 +32,11 @@ async fn days(home: &TempDir) -> Tidemark {
             .await
             .unwrap();
     }
-    for (group, offset) in [("billing", 7), ("console-consumer-4711", 0), ("mimir", 10)] {
+    for (group, offset) in [
+        ("billing", 7),
+        ("c0ffee00-0000-4000-8000-000000004711", 0),
+        ("mimir", 10),
+    ] {
         client.commit(group, "days", 0, offset).await.unwrap();
     }
     engine
@@ -51,7 +55,7 @@ async fn the_lowest_safe_value_is_accepted_and_frees_what_topics_says() {
     assert_eq!(all["topics"][0]["lowestSafeRetentionMs"], 241 * HOUR, "{all:#}");
     assert_eq!(all["findings"][0]["kind"], "AbandonedGroup", "{all:#}");
 
-    let report = ask(&engine, "topics days --ignore-group console-consumer-*");
+    let report = ask(&engine, "topics days --ignore-group c0ffee00-*");
     let topic = &report["topics"][0];
     assert_eq!(
         (&topic["slowestReader"]["name"], &topic["readers"]),
@@ -60,7 +64,7 @@ async fn the_lowest_safe_value_is_accepted_and_frees_what_topics_says() {
     assert_eq!(topic["lowestSafeRetentionMs"], 73 * HOUR);
     let desired = json!({
         "config": {"retention.ms": (73 * HOUR).to_string(), "segment.ms": HOUR.to_string()},
-        "readers": {"ignored": [{"group": "console-consumer-*"}]},
+        "readers": {"ignored": [{"group": "c0ffee00-*"}]},
     });
     let verdict = engine
         .http("POST", "/v1/topics/days/plan", Some(&desired.to_string()))
@@ -75,12 +79,12 @@ async fn the_lowest_safe_value_is_accepted_and_frees_what_topics_says() {
     assert_eq!(topic["advisedRetentionMs"], 11 * DAY);
     let mut client = Client::connect(engine.bootstrap(), "test").await.unwrap();
     client.commit("billing", "days", 0, 11).await.unwrap();
-    let report = ask(&engine, "topics days --ignore-group console-consumer-*");
+    let report = ask(&engine, "topics days --ignore-group c0ffee00-*");
     let topic = &report["topics"][0];
     assert_eq!(topic["advisedRetentionMs"], 8 * DAY);
     let advised = ask(
         &engine,
-        "plan --topic days --set retention.ms=8d --ignore-group console-consumer-*",
+        "plan --topic days --set retention.ms=8d --ignore-group c0ffee00-*",
     );
     assert_eq!(
         advised[0]["partitions"][0]["bytesFreed"],
@@ -208,7 +212,7 @@ async fn the_console_of_an_engine_shows_advice_a_blocked_deletion_and_few_green_
 
     delete("Retain").json(200);
     let mut client = Client::connect(engine.bootstrap(), "test").await.unwrap();
-    for group in ["billing", "console-consumer-4711"] {
+    for group in ["billing", "c0ffee00-0000-4000-8000-000000004711"] {
         client.commit(group, "days", 0, 11).await.unwrap();
     }
     for path in ["/", "/findings"] {
@@ -238,9 +242,11 @@ async fn readers_are_filtered_and_those_below_come_first() {
     let (code, table) = below(&[]);
     let first = table.lines().nth(1).unwrap();
     assert!(
-        code == Some(2) && first.contains("console-consumer-4711") && first.contains("below 21d"),
+        code == Some(2)
+            && first.contains("c0ffee00-0000-4000-8000-000000004711")
+            && first.contains("below 21d"),
         "{table}"
     );
-    let (code, table) = below(&["--ignore-group", "console-consumer-*"]);
-    assert!(code == Some(0) && !table.contains("console-consumer"), "{table}");
+    let (code, table) = below(&["--ignore-group", "c0ffee00-*"]);
+    assert!(code == Some(0) && !table.contains("c0ffee00"), "{table}");
 }

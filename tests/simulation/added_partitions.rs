@@ -188,7 +188,7 @@ fn a_job_that_expires_while_it_is_ignored_is_forgotten() {
 /// Nothing is stored of a throw-away group.
 #[test]
 fn a_throw_away_job_counts_on_an_added_partition_until_a_restart_unless_it_is_required() {
-    const JOB: &str = "console-consumer-2";
+    const JOB: &str = "c0ffee00-0000-4000-8000-000000004711";
     for (required, restarts, reason) in [
         (None, false, "SlowReader"),
         (None, true, "Applied"),

@@ -320,17 +320,17 @@ fn a_clamp_follows_an_expired_group() {
 #[test]
 fn a_throw_away_group_ends_with_its_offsets() {
     play(10, async |simulation| {
-        commit(simulation, "console-consumer-7", 2);
+        commit(simulation, "c0ffee00-0000-4000-8000-000000004711", 2);
         declare(simulation, LOWERED).await;
         assert_ready(simulation, "SlowReader");
         simulation
             .world()
-            .remove_groups(&["console-consumer-7".into()], false);
+            .remove_groups(&["c0ffee00-0000-4000-8000-000000004711".into()], false);
         settle(simulation).await;
         assert_eq!(
             simulation.events(EventKind::Released),
             [
-                "orders: pending change released because group console-consumer-7 went away without catching up"
+                "orders: pending change released because group c0ffee00-0000-4000-8000-000000004711 went away without catching up"
             ]
         );
     });
@@ -344,7 +344,7 @@ fn a_throw_away_group_that_goes_during_a_restart_takes_no_bounds_from_others() {
                 .world()
                 .commit(&crowd()[..499], partition, 10 - 10 * partition as i64, false);
         }
-        commit(simulation, "console-consumer-7", 10);
+        commit(simulation, "c0ffee00-0000-4000-8000-000000004711", 10);
         let ignored = Some("tidemark-unremembered-groups");
         declare(
             simulation,
@@ -365,7 +365,7 @@ fn a_throw_away_group_that_goes_during_a_restart_takes_no_bounds_from_others() {
         simulation.kill();
         simulation
             .world()
-            .remove_groups(&["console-consumer-7".into()], false);
+            .remove_groups(&["c0ffee00-0000-4000-8000-000000004711".into()], false);
         commit(simulation, "billing", 10);
         simulation.start();
         settle(simulation).await;

@@ -161,10 +161,12 @@ fn a_throw_away_group_starts_no_trim_and_holds_it_back() {
         },
         None,
         async |simulation| {
-            simulation.world().look("console-consumer-2", ORDERS);
+            simulation
+                .world()
+                .look("c0ffee00-0000-4000-8000-000000004711", ORDERS);
             simulation.wait(60).await;
             assert_eq!(simulation.log_start(0), 0);
-            commit(simulation, "console-consumer-2", 4);
+            commit(simulation, "c0ffee00-0000-4000-8000-000000004711", 4);
             commit(simulation, "billing", 10);
             simulation.wait(60).await;
             assert_eq!(simulation.log_start(0), 4);

@@ -142,3 +142,25 @@ fn a_size_limit_has_to_leave_a_stopped_group_the_busiest_of_the_last_days() {
         .await;
     });
 }
+
+#[test]
+fn a_fixed_throw_away_name_counts_only_with_members_or_if_it_is_required() {
+    const ANONYMOUS: &str = "anonymous.0b6c1c0e-5f0a-4d0e-9c53-7a1f6f1d2e3b";
+    let (_, uuid) = ANONYMOUS.split_once('.').unwrap();
+    for (group, has_member, is_required, outcome) in [
+        (ANONYMOUS, false, false, Outcome::Applied),
+        (ANONYMOUS, true, false, Outcome::Refused),
+        (ANONYMOUS, false, true, Outcome::Refused),
+        (uuid, false, false, Outcome::Refused),
+    ] {
+        play(&[], &[(10, 5 * DAY_MS)], 0, async |simulation| {
+            commit(simulation, group, 4);
+            simulation.world().cluster.tailed_by = has_member.then_some(group);
+            let required = is_required.then_some(group);
+            let command = simulation.command(ORDERS, Spec { required, ..WEEK }).unwrap();
+            let config = [(RETENTION_MS.to_owned(), (2 * DAY_MS).to_string())];
+            let verdict = command.verdict(Some(config.into())).await;
+            assert_eq!(verdict.verdict, outcome, "{group}: {}", verdict.message);
+        });
+    }
+}

@@ -217,7 +217,7 @@ fn the_advised_retention_goes_by_the_offsets_retention_of_the_brokers() {
 #[test]
 fn retention_reaches_a_gone_group_with_advice_and_an_ended_throwaway_group_in_silence() {
     play(10, async |simulation| {
-        commit(simulation, "console-consumer-7", 2);
+        commit(simulation, "c0ffee00-0000-4000-8000-000000004711", 2);
         stop_and_expire(simulation, &["slow"]).await;
         skip(simulation, 21 * DAY_MS + 23 * HOUR_MS / 2).await;
         let warning = simulation.events(EventKind::HeadroomLow).pop().unwrap();
@@ -228,7 +228,7 @@ fn retention_reaches_a_gone_group_with_advice_and_an_ended_throwaway_group_in_si
                 .filter(|line| line.starts_with("tidemark_reader_headroom_seconds")),
         );
         assert!(
-            headrooms.contains("slow") && !headrooms.contains("console-consumer-7"),
+            headrooms.contains("slow") && !headrooms.contains("c0ffee00-0000-4000-8000-000000004711"),
             "{page}"
         );
         skip(simulation, DAY_MS).await;
@@ -236,7 +236,9 @@ fn retention_reaches_a_gone_group_with_advice_and_an_ended_throwaway_group_in_si
         settle(simulation).await;
         assert_eq!(simulation.events(EventKind::RecordsLost).len(), 1);
         assert!(
-            !simulation.trace().contains("console-consumer-7"),
+            !simulation
+                .trace()
+                .contains("c0ffee00-0000-4000-8000-000000004711"),
             "{}",
             simulation.trace()
         );

@@ -141,6 +141,7 @@ impl StandaloneConsumer {
             name: fetchers::name(&self.client_id, &self.host, &self.principal),
             positions: (0..partitions).map(position).collect(),
             has_come_back: false,
+            is_empty: false,
         }
     }
 }
@@ -268,6 +269,7 @@ impl StandaloneConsumers {
             name: Arc::from(UNKNOWN_CONSUMERS),
             positions: vec![PositionState::Assigned.into(); usize::try_from(partitions).unwrap_or(0)],
             has_come_back: false,
+            is_empty: false,
         });
         let groups = groups.iter().map(|group| group.reader(id, partitions));
         let consumers = consumers.iter().map(|consumer| consumer.reader(partitions));

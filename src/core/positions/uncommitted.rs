@@ -148,6 +148,7 @@ impl UncommittedReaders {
                 .map(|partition| known.as_gone(partition, log(partition)).unwrap_or_default())
                 .collect(),
             has_come_back: false,
+            is_empty: false,
         });
         readers
             .filter(|reader| reader.positions.iter().any(|one| one.is_gone()))

@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use super::throwaway::is_throwaway;
+use super::throwaway::{is_throwaway, is_uuid};
 use crate::contract::{ReaderKind, ReadersPolicy};
 use crate::names::matches;
 use crate::telemetry::text;
@@ -77,6 +77,8 @@ pub struct Reader {
     pub positions: Vec<Position>,
     /// Whether it is a group with a UUID for a name that was seen to run more than once.
     pub has_come_back: bool,
+    /// Whether it is a group that is known to have no members.
+    pub is_empty: bool,
 }
 
 impl Reader {
@@ -102,6 +104,7 @@ impl Reader {
             name: name.into(),
             positions: positions.into_iter().map(Position::from).collect(),
             has_come_back: false,
+            is_empty: false,
         }
     }
 
@@ -125,6 +128,11 @@ impl Reader {
         };
         self.positions.iter().any(|one| one.is_gone())
             && !(self.kind == ReaderKind::Group && self.positions.iter().any(is_shown))
+    }
+
+    /// Whether it is a throw-away group without members. Only one with a UUID for a name may come back.
+    fn has_ended(&self) -> bool {
+        self.is_empty && self.is_throwaway() && !is_uuid(&self.name)
     }
 
     /// Whether all that is known of it is that its commits have expired.
@@ -335,7 +343,7 @@ impl Role {
     fn counts(self, reader: &Reader) -> bool {
         match self {
             Self::Required => true,
-            Self::Counted => !reader.has_only_expired(),
+            Self::Counted => !reader.has_only_expired() && !reader.has_ended(),
             Self::Ignored(_) => false,
         }
     }

@@ -72,6 +72,7 @@ pub(crate) async fn locate(
                     name: reader.name.as_str().into(),
                     positions,
                     has_come_back: false,
+                    is_empty: false,
                 }),
                 (Err(error), _) => *readers = Err(error),
                 (Ok(_), Err(_)) => {}

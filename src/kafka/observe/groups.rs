@@ -449,10 +449,14 @@ impl ClusterGroups {
     pub fn readers(&self, topic: &Arc<str>, partitions: usize) -> Vec<Reader> {
         let groups = self.by_topic.get(topic).into_iter().flatten();
         let returned = self.returned.get(topic);
-        let has_come_back = |name: &str| returned.is_some_and(|returned| returned.contains(name));
-        groups
-            .map(|group| group.reader(partitions, has_come_back(&group.name)))
-            .collect()
+        let reader = |group: &GroupPositions| Reader {
+            kind: group.kind,
+            name: Arc::clone(&group.name),
+            positions: group.on_each(partitions),
+            has_come_back: returned.is_some_and(|returned| returned.contains(&group.name)),
+            is_empty: self.live.get(&group.name) == Some(&false),
+        };
+        groups.map(reader).collect()
     }
 }
 
@@ -464,7 +468,7 @@ impl GroupPositions {
         })
     }
 
-    fn reader(&self, partitions: usize, has_come_back: bool) -> Reader {
+    fn on_each(&self, partitions: usize) -> Vec<Position> {
         // Kafka shows no assignment while a group is stopped or rebalances. It will get every partition
         // again.
         let without_commit = if self.subscribes {
@@ -473,12 +477,7 @@ impl GroupPositions {
             PositionState::Absent
         };
         let known = |partition| self.positions.get(&partition).copied().unwrap_or(without_commit);
-        Reader {
-            kind: self.kind,
-            name: Arc::clone(&self.name),
-            positions: (0..).take(partitions).map(known).map(Position::from).collect(),
-            has_come_back,
-        }
+        (0..).take(partitions).map(known).map(Position::from).collect()
     }
 }
 

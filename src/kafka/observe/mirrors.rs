@@ -247,6 +247,7 @@ impl ClusterMirrors {
                     .map(|state| Position { state, updated_ms })
                     .collect(),
                 has_come_back: false,
+                is_empty: false,
             })
         })
     }

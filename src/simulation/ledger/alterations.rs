@@ -292,7 +292,8 @@ impl Ledger {
             if terms.spec.headroom_s.is_none() && !terms.accepts_loss() {
                 let starts = [start, log.on_disk_from.clamp(start, offsets.end)];
                 any_passes(starts.into_iter().map(|start| {
-                    let last = lowering.last_taken(log, start..offsets.end, sent.checked_ms + STOPPED_MARGIN_MS);
+                    let last =
+                        lowering.last_taken(log, start..offsets.end, sent.checked_ms + STOPPED_MARGIN_MS);
                     self.spares_stopped(sent, terms, (partition, log), last)
                 }))?;
             }

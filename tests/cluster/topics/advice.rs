@@ -35,7 +35,7 @@ pub fn has_the_value_that_frees_what_it_says(site: &Site) {
     site.topic("days", 1, &[MONTH]);
     site.produce_days("days", 0);
     site.commit("billing", "days", 0, 7);
-    site.commit("console-consumer-4711", "days", 0, 0);
+    site.commit("c0ffee00-0000-4000-8000-000000004711", "days", 0, 0);
     site.topic("archive", 1, &[("retention.ms", "-1")]);
     site.produce("archive", 0, [40 * DAY; 20]);
     // A timestamp ahead of the clock keeps the segments behind it.
@@ -59,7 +59,10 @@ pub fn has_the_value_that_frees_what_it_says(site: &Site) {
         "the closest to a loss first"
     );
     let days = &all["topics"][0];
-    assert_eq!(days["slowestReader"]["name"], "console-consumer-4711", "{days:#}");
+    assert_eq!(
+        days["slowestReader"]["name"], "c0ffee00-0000-4000-8000-000000004711",
+        "{days:#}"
+    );
     assert_eq!(
         (&days["retentionMs"], &days["lowestSafeRetentionMs"]),
         (&json!(30 * DAY), &json!(241 * HOUR))
@@ -69,7 +72,10 @@ pub fn has_the_value_that_frees_what_it_says(site: &Site) {
         days["proposedTrim"]["estimatedSavingBytes"], 0,
         "one reader has read nothing"
     );
-    assert_eq!(finding(&all, "AbandonedGroup")["group"], "console-consumer-4711");
+    assert_eq!(
+        finding(&all, "AbandonedGroup")["group"],
+        "c0ffee00-0000-4000-8000-000000004711"
+    );
     assert_eq!(finding(&all, "StoppedGroup")["group"], "billing");
     assert_eq!(finding(&all, "NoWrites")["topic"], "archive");
     assert_eq!(finding(&all, "PastRetention")["topic"], "stuck");
@@ -97,7 +103,7 @@ pub fn has_the_value_that_frees_what_it_says(site: &Site) {
     assert!(!names(&site.json("topics")).contains(&"__consumer_offsets"));
     until_printed(&site.command("topics absent"), 1, "there is no topic absent");
 
-    let line = "topics archive days --sort saving --ignore-group console-consumer-*";
+    let line = "topics archive days --sort saving --ignore-group c0ffee00-*";
     let table = site.command(line).run();
     println!("{table}");
     assert_eq!(

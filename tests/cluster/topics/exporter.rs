@@ -33,7 +33,7 @@ pub fn counts_lowered_defaults_and_every_loss(site: &Site) {
             .ok_or("another one")
     });
     site.produce_days("inherits", 0);
-    for (group, offset) in [("ledger", 3), ("early", 0), ("console-consumer-1", 0)] {
+    for (group, offset) in [("ledger", 3), ("early", 0), ("debug-1", 0)] {
         site.commit(group, "inherits", 0, offset);
     }
     let size = site.json("topics inherits")["topics"][0]["sizeBytes"]
@@ -41,8 +41,7 @@ pub fn counts_lowered_defaults_and_every_loss(site: &Site) {
         .unwrap();
     site.delete_records("inherits", 2);
     let (home, listen) = (TempDir::new("exporter"), format!("127.0.0.1:{}", free_port()));
-    let line =
-        format!("exporter --cluster main --poll 1s --listen {listen} --ignore-group console-consumer-*");
+    let line = format!("exporter --cluster main --poll 1s --listen {listen} --ignore-group debug-*");
     let exporter = site.command(&line).spawn(home.path());
     let until_metric = |name: &str, reader: Option<&str>, value: f64| {
         let reader = reader
@@ -53,7 +52,7 @@ pub fn counts_lowered_defaults_and_every_loss(site: &Site) {
             let page = request(&listen, "GET", "/metrics", None, None)
                 .map_err(|error| error.to_string())?
                 .body;
-            assert!(!page.contains("console-consumer"), "{page}");
+            assert!(!page.contains("debug"), "{page}");
             let found = page
                 .lines()
                 .find_map(|line| line.strip_prefix(&series)?.parse::<f64>().ok());

@@ -87,7 +87,7 @@ pub fn every_advice_costs_no_record_in_an_outage(site: &Site) {
         for partition in 0..partitions {
             site.produce(name, partition, (0..20).rev().map(|days| days * DAY + HOUR));
             site.commit("shipping", name, partition, 15);
-            site.commit("console-consumer-7", name, partition, 20);
+            site.commit("c0ffee00-0000-4000-8000-000000004711", name, partition, 20);
         }
     }
     // All is read and old, in the active segment, which no trim frees.
@@ -170,12 +170,12 @@ pub fn every_advice_costs_no_record_in_an_outage(site: &Site) {
 
     let lines = advised(
         &shell.run(&format!(
-            "tidemark topics shop.clicks --ignore-group console-consumer-7 {kafka}"
+            "tidemark topics shop.clicks --ignore-group c0ffee00-0000-4000-8000-000000004711 {kafka}"
         )),
         "(?s)spec of its Topic:\n(.*)",
     );
     assert!(
-        lines.contains("- 'shipping'") && lines.contains("{group: 'console-consumer-7'"),
+        lines.contains("- 'shipping'") && lines.contains("{group: 'c0ffee00-0000-4000-8000-000000004711'"),
         "{lines}"
     );
     shell.run(&format!("tidemark import shop.clicks --out topics {kafka}"));

@@ -216,7 +216,10 @@ async fn words(scene: &Scene) -> (&'static str, String) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_plan_calls_a_group_stopped_only_if_it_would_get_the_margin_of_a_day() {
-    for (group, later) in [("flink", "stopped"), ("console-consumer-1", "no members")] {
+    for (group, later) in [
+        ("flink", "stopped"),
+        ("c0ffee00-0000-4000-8000-000000004711", "no members"),
+    ] {
         let mut scene = scene(HOUR).await;
         scene.kafka.commit(group, "t", 0, 4).await.unwrap();
         for state in ["no members", later] {

@@ -179,7 +179,7 @@ impl History {
             (Kind::Required | Kind::Declared, _)
             | (_, End::Runs)
             | (Kind::Group(_), End::Stops | End::Expires | End::ExpiresTwice | End::IsResetAndExpires)
-            | (Kind::Throwaway | Kind::WithoutCommits | Kind::WithoutGroup, End::Stops) => true,
+            | (Kind::WithoutCommits | Kind::WithoutGroup, End::Stops) => true,
             _ => false,
         }
     }

@@ -59,6 +59,7 @@ impl GroupReader {
                 .map(|partition| self.position(id, partition))
                 .collect(),
             has_come_back: self.has_come_back,
+            is_empty: !self.is_live(),
         }
     }
 

@@ -380,6 +380,7 @@ impl GroupMemory {
             name: Arc::clone(name),
             positions: positions.collect(),
             has_come_back: self.has_come_back(),
+            is_empty: false,
         };
         let has_any = reader
             .positions

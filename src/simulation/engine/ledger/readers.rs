@@ -77,7 +77,7 @@ pub struct Readers {
     furthest: BTreeMap<(&'static str, usize), (i64, Option<i64>)>,
     /// By partition, the last fetch of the consumer without a group, and when its ten minutes began.
     fetches: BTreeMap<usize, (Fetch, i64)>,
-    /// Its last fetches, once it has blocked a change.
+    /// Its last fetches, once the engine remembers it.
     pub remembered: BTreeMap<usize, Fetch>,
     pub vanished: Vec<Vanished>,
 }
@@ -375,13 +375,13 @@ impl Readers {
         now_ms: i64,
     ) -> Option<Counted> {
         let (is_required, lag) = (is_listed(&policy.required, name), commit_lag(policy, name));
-        let (group, is_throw_away) = (self.groups.get(name), is_throwaway(policy, name));
+        let group = self.groups.get(name);
         let (next, has_expired) = match group.map_or(Position::Absent, |group| group.positions[partition]) {
-            _ if is_ignored(policy, name) => return None,
+            // No group has members, without which a console consumer has ended.
+            _ if is_ignored(policy, name) || is_throwaway(policy, name) => return None,
             Position::Committed(offset) => (within(log, offset + lag), false),
             Position::EarlierTopic(_) => (log.start, false),
             _ if is_required || group?.has_not_begun(partition) => (log.start, false),
-            _ if is_throw_away => return None,
             // The log start stands for the commit of a group that had not begun. A record after a gap there does not.
             Position::Expired(Some(offset))
                 if log.place(offset) == Some(log.start) && offset <= log.observed.start =>
@@ -399,10 +399,10 @@ impl Readers {
             partition,
             next,
             is_named: is_required,
-            is_lasting: !is_throw_away,
+            is_lasting: true,
             has_expired,
-            has_stopped: has_stopped.filter(|_| !is_throw_away),
-            runs_by_advance: !is_throw_away && has_stopped.is_none() && is_old(log, next, now_ms),
+            has_stopped: has_stopped,
+            runs_by_advance: has_stopped.is_none() && is_old(log, next, now_ms),
         })
     }
 
