@@ -96,10 +96,14 @@ impl Verdict {
 
     /// Whether it is refused for a part that is not applied, such as fewer partitions, while other changes are.
     pub fn applies_the_rest(&self) -> bool {
+        self.is_refused_for_part() && self.changes.iter().any(|change| change.key != "partitions")
+    }
+
+    /// Whether its settings pass, and only a part that is not applied makes it a refusal.
+    pub fn is_refused_for_part(&self) -> bool {
         let mut parts = self.not_applied.iter();
         self.verdict == Outcome::Refused
             && parts.any(|part| part.reason == self.reason && part.message == self.explanation.finding)
-            && self.changes.iter().any(|change| change.key != "partitions")
     }
 
     /// With changes that need no check, such as more partitions.
@@ -127,10 +131,8 @@ impl Verdict {
 
     /// Another operator applies the change, so what only Tidemark could not do is a warning.
     pub fn leave_to_others(&mut self, deletes_nothing: bool) {
-        let is_of_part = self.not_applied.iter().any(|part| part.reason == self.reason);
-        if self.verdict == Outcome::Refused
-            && (is_of_part || (self.reason == Reason::Unsupported && deletes_nothing))
-        {
+        let is_unsupported = (self.verdict, self.reason) == (Outcome::Refused, Reason::Unsupported);
+        if self.is_refused_for_part() || (is_unsupported && deletes_nothing) {
             self.warnings.insert(0, self.parts().finding);
             self.warning_kinds.insert(0, WarningKind::Other);
             self.verdict = Outcome::Applied;
@@ -515,6 +517,28 @@ mod tests {
             "blocked. A note. Warning: seconds. Wait. Not checked: mirrors"
         );
         assert_eq!(verdict.parts().next_steps, ["Wait"]);
+    }
+
+    #[test]
+    fn another_operator_gets_a_blocked_change_only_if_that_is_unsupported_and_deletes_nothing() {
+        for &part in Reason::ALL {
+            let left = |mut verdict: Verdict, deletes_nothing| {
+                verdict.not_applied = vec![crate::contract::NotApplied::new(part, "a part")];
+                verdict.refuse_part();
+                verdict.leave_to_others(deletes_nothing);
+                verdict.verdict
+            };
+            assert_eq!(
+                left(Verdict::applied("passes".to_owned()), false),
+                Outcome::Applied
+            );
+            for &reason in Reason::ALL {
+                let blocked = || Verdict::blocked(reason, "blocked".to_owned());
+                assert_eq!(left(blocked(), false), Outcome::Refused, "{reason:?}, {part:?}");
+                let passes = left(blocked(), true) == Outcome::Applied;
+                assert_eq!(passes, reason == Reason::Unsupported, "{reason:?}, {part:?}");
+            }
+        }
     }
 
     #[test]

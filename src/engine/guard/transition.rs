@@ -328,9 +328,10 @@ fn declare(declaration: DeclaredTopic, facts: &ChangeFacts<'_>) -> Transition {
     events.extend(verdict_event(&verdict, is_applied, &pending));
     let changed = [access_changed, trim_changed].into_iter().flatten();
     events.extend(changed.map(|message| (EventKind::TopicChanged, message)));
-    let accepted = match verdict.verdict {
-        Outcome::Applied => facts.evaluation.accepted(&record.name),
-        _ => AcceptedLosses::default(),
+    let accepted = if is_pending {
+        AcceptedLosses::default()
+    } else {
+        facts.evaluation.accepted(&record.name)
     };
     Transition {
         topic: TopicChange::Record(Box::new(record)),
@@ -505,7 +506,7 @@ fn alter(layers: Layers, facts: &ChangeFacts<'_>) -> Transition {
 fn delete(by: &DeletedBy, facts: &ChangeFacts<'_>) -> Transition {
     let mut verdict = facts.evaluation.verdict(facts.record);
     if facts.evaluation.decision.is_allowed() && *by != DeletedBy::Pending {
-        let lost = verdict.reason == Reason::LossAccepted;
+        let lost = facts.evaluation.decision.reason() == Reason::LossAccepted;
         return Transition {
             topic: TopicChange::Delete,
             is_by_resource: matches!(by, DeletedBy::Resource(_)),
@@ -522,7 +523,7 @@ fn delete(by: &DeletedBy, facts: &ChangeFacts<'_>) -> Transition {
     match by {
         DeletedBy::Client => Transition::refused(verdict),
         DeletedBy::Pending => {
-            if verdict.verdict != Outcome::Refused {
+            if facts.evaluation.decision.outcome() != Outcome::Refused {
                 let message = "no reader blocks the deletion any more; it continues when the operator requests it again";
                 verdict.refuse(Reason::DeletionUnconfirmed, message);
             }

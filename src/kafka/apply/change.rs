@@ -4,8 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::try_join_all;
-use tidemark_core::contract::{OnLoss, Outcome, Verdict};
-use tidemark_core::decision::{Decision, decide};
+use tidemark_core::contract::OnLoss;
 use tidemark_core::keys::effects::is_deciding;
 use tidemark_core::keys::{CLEANUP_POLICY, RETENTION_MS};
 use tidemark_core::settings::{Overrides, SettingValues};
@@ -18,9 +17,10 @@ use tidemark_protocol::admin::ConfigEdit;
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;
 
+use super::check_result::CheckResult;
 use super::lockstep::{Lockstep, Member};
 use super::steps::{Apply, ApplyOutcome, Step, StepResult, Verification};
-use crate::check::plan::{CheckedChange, gather, verdict_on};
+use crate::check::plan::CheckedChange;
 use crate::check::settings::SettingsChange;
 use crate::edits::edits;
 use crate::error::PlanError;
@@ -47,8 +47,8 @@ const PAUSE: Duration = Duration::from_millis(200);
 pub struct Changed {
     /// The outcome.
     pub outcome: ApplyOutcome,
-    /// The verdict on its readers before it, or the one after it that refused.
-    pub verdict: Option<Verdict>,
+    /// The check of its readers before it, or the one after it that has blocked it.
+    pub check: Option<Box<CheckResult>>,
     /// How long it was in force, ms, if it was set back.
     pub in_force_ms: i64,
     /// The logs when it was checked.
@@ -103,7 +103,7 @@ impl<C: ClusterClient> Changing<'_, C> {
     ) -> Result<Changed, ChangeError> {
         let mut changed = Changed {
             outcome: ApplyOutcome::NotApplied,
-            verdict: None,
+            check: None,
             in_force_ms: 0,
             logs: record
                 .change
@@ -171,13 +171,13 @@ impl<C: ClusterClient> Changing<'_, C> {
                 member.wait_for_others().await;
                 let (edits, checked_at) = (change.edits(), Instant::now());
                 let now_ms = || run.sender.authority.time_of_check(self.clock);
-                let (decision, state) = self
-                    .decision(polls, CheckedChange::Proposed(&edits), record, now_ms)
+                let check = self
+                    .check_at(polls, CheckedChange::Proposed(&edits), record, now_ms)
                     .await?;
-                let verdict = self.verdict(&decision, &state, record);
-                changed.logs = checked_logs(&state, self.topic, &verdict);
-                run.permit = Permit::lower(&decision, &state, &change.intent().before, checked_at);
-                changed.verdict = Some(verdict);
+                changed.logs = checked_logs(&check.state, self.topic, &check.decision.facts().readers.impact);
+                let before = &change.intent().before;
+                run.permit = Permit::lower(&check.decision, &check.state, before, checked_at);
+                changed.check = Some(Box::new(check));
                 return Ok(StepResult::Checked(run.permit.is_some()));
             }
             Step::Store(intent) => {
@@ -315,37 +315,24 @@ impl<C: ClusterClient> Changing<'_, C> {
         polls: &SharedPolls,
         change: CheckedChange<'_>,
         record: &TopicRecord,
-    ) -> Result<(Verdict, Arc<ClusterState>), PlanError> {
-        let (decision, state) = self
-            .decision(polls, change, record, || self.clock.wall_ms())
-            .await?;
-        Ok((self.verdict(&decision, &state, record), state))
-    }
-
-    fn verdict(&self, decision: &Decision, state: &ClusterState, record: &TopicRecord) -> Verdict {
-        let mut verdict = verdict_on(decision, state);
-        let protection = state.protection(self.topic, &record.policy.readers, record.guarded_for());
-        protection.explain(&mut verdict);
-        verdict
+    ) -> Result<CheckResult, PlanError> {
+        self.check_at(polls, change, record, || self.clock.wall_ms())
+            .await
     }
 
     /// Decides on a change by a poll that begins after this call, and by the time at its end.
-    async fn decision(
+    async fn check_at(
         &self,
         polls: &SharedPolls,
         change: CheckedChange<'_>,
         record: &TopicRecord,
         now_ms: impl FnOnce() -> i64,
-    ) -> Result<(Decision, Arc<ClusterState>), PlanError> {
+    ) -> Result<CheckResult, PlanError> {
         let state = polls
             .states
             .call(Arc::clone(self.topic), |topics| self.observe(topics))
             .await?;
-        let (asked, now_ms) = ((self.topic, change), now_ms());
-        let own = record.readers_for_check();
-        let policy = state.protection(self.topic, &own, record.guarded_for()).policy;
-        let facts = Box::pin(gather(self.client, &state, asked, &policy, now_ms)).await?;
-        Ok((decide(facts), state))
+        CheckResult::gather(self.client, state, (self.topic, change), record, now_ms()).await
     }
 
     /// One poll, for each of these topics.
@@ -391,12 +378,12 @@ impl<C: ClusterClient> Changing<'_, C> {
                     .cause
                     .get_or_insert(format!("it could not be verified: {error}"))
             }
-            Ok((verdict, _)) if !is_safe(&verdict) => changed.verdict = Some(verdict),
+            Ok(check) if !check.is_allowed() => changed.check = Some(Box::new(check)),
             // The new limits may have no effect now, and would get one unchecked when the policy is set back.
             Ok(_) if has_other_policy => {
                 changed.cause = Some(format!("another client changed {CLEANUP_POLICY} meanwhile"))
             }
-            Ok((_, state)) => {
+            Ok(CheckResult { state, .. }) => {
                 // A reader that a pass has overtaken has nothing more to lose, so no verdict names it.
                 let (readers, before) = (
                     state.readers(self.topic),
@@ -513,8 +500,4 @@ pub(crate) fn disagreement() -> ClusterError {
         ErrorCode::UnknownServerError,
         "the brokers do not confirm the settings of the topic",
     )
-}
-
-fn is_safe(verdict: &Verdict) -> bool {
-    verdict.verdict != Outcome::Refused
 }

@@ -2,7 +2,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tidemark_core::contract::{DesiredTopic, Disposition, ReadersPolicy, Remedy, Verdict, Warning};
+use tidemark_core::contract::{
+    DesiredTopic, Disposition, ReadersPolicy, Remedy, SettingChange, Verdict, Warning,
+};
 use tidemark_core::decision::{Decision, Facts, decide};
 use tidemark_core::keys::effects::keeps_as_long;
 use tidemark_core::keys::{CLEANUP_POLICY, DELETE_RETENTION_MS, MIN_COMPACTION_LAG_MS, RETENTION_BYTES};
@@ -53,7 +55,12 @@ pub async fn plan(
 /// Whether `policy` clamps a blocked change, of which a part may be safe. For compaction, the removal of `delete` and a reader from the
 /// start, `onLoss: Clamp` acts as `Refuse`.
 pub fn can_clamp(verdict: &Verdict, policy: &ReadersPolicy) -> bool {
-    let is_beyond_limits = verdict.changes.iter().any(|change| match change.key.as_str() {
+    is_clampable(verdict.reason, &verdict.changes, policy)
+}
+
+/// [`can_clamp`] by the reason for which these changes are blocked.
+pub(crate) fn is_clampable(reason: Reason, changes: &[SettingChange], policy: &ReadersPolicy) -> bool {
+    let is_beyond_limits = changes.iter().any(|change| match change.key.as_str() {
         MIN_COMPACTION_LAG_MS | DELETE_RETENTION_MS => {
             change.to.trim().parse::<i64>().ok() < change.from.parse().ok()
         }
@@ -67,7 +74,7 @@ pub fn can_clamp(verdict: &Verdict, policy: &ReadersPolicy) -> bool {
         }
         _ => false,
     });
-    policy.clamps() && verdict.reason == Reason::SlowReader && !is_beyond_limits
+    policy.clamps() && reason == Reason::SlowReader && !is_beyond_limits
 }
 
 /// Makes a verdict say that its change is clamped, or would be. If the change lowers the size limit, the verdict gets a

@@ -23,6 +23,7 @@ use super::decide::{
 use super::queue::LoweringQueue;
 use super::{describe, drift, history};
 use crate::apply::change::Changed;
+use crate::apply::check_result::CheckResult;
 use crate::apply::steps::{Apply, ApplyOutcome};
 use crate::check::settings::SettingsChange;
 use crate::check::tightening::Tightening;
@@ -35,7 +36,7 @@ use crate::topic::state::TopicState;
 use crate::trim::compacted::{TableEdit, is_empty};
 use crate::write::Sender;
 use crate::write::permit::Permit;
-use crate::{CheckedChange, ClusterState, PlanError, can_clamp, check};
+use crate::{CheckedChange, ClusterState, PlanError};
 
 /// How a change is run if it is a lowering.
 #[derive(Debug, Clone, Copy)]
@@ -47,7 +48,26 @@ pub(super) enum LoweringRun<'a> {
     /// Now.
     Now,
     /// Now, unless it is blocked by this state of the cluster, which costs little to find out.
-    UnlessBlocked(&'a ClusterState),
+    UnlessBlocked(&'a Arc<ClusterState>),
+}
+
+/// How an attempt at a lowering has ended, with the verdict that reports it.
+#[derive(Debug)]
+pub(super) enum Attempt {
+    Applied(Verdict),
+    /// It is blocked, and its policy has the safe part of it applied.
+    Clampable(Verdict),
+    NotApplied(Verdict),
+}
+
+impl Attempt {
+    fn blocked_by(check: &CheckResult, verdict: Verdict) -> Self {
+        if check.can_clamp() {
+            Self::Clampable(verdict)
+        } else {
+            Self::NotApplied(verdict)
+        }
+    }
 }
 
 /// Makes declared settings those of their topic.
@@ -63,7 +83,7 @@ impl Changes<'_> {
     /// Takes the queued lowerings to their end until `stop`; those that have begun are finished.
     pub(super) async fn run_queue(&self, stop: &CancellationToken) {
         let resume = |topic: String, retried_at: Option<Arc<ClusterState>>| async move {
-            self.resume(&topic, retried_at.as_deref()).await;
+            self.resume(&topic, retried_at.as_ref()).await;
             topic
         };
         self.queue.run(stop, resume).await;
@@ -71,7 +91,7 @@ impl Changes<'_> {
 
     /// Ends a change that was interrupted, then tries the pending one, and has the Topic reconciled.
     /// `retried_at` is the poll that asks for it; without one, it is the edit that an apply has queued.
-    pub(super) async fn resume(&self, topic: &str, retried_at: Option<&ClusterState>) {
+    pub(super) async fn resume(&self, topic: &str, retried_at: Option<&Arc<ClusterState>>) {
         let _lock = history::lock_for_change(self.cluster, topic).await;
         let (topic, mut record) = (&Arc::from(topic), self.cluster.topics().record(topic));
         let was_queued = matches!(record.change.phase, Phase::Queued(_));
@@ -374,12 +394,14 @@ impl Changes<'_> {
         topic: &Arc<str>,
         record: &mut TopicRecord,
         intent: &WriteIntent,
-        state: Option<&ClusterState>,
+        state: Option<&Arc<ClusterState>>,
     ) -> Result<Verdict, StorageError> {
-        let verdict = self.lower(topic, record, intent, state).await?;
-        if !self.cluster.mode.manages() || !can_clamp(&verdict, &record.readers_for_check()) {
-            return Ok(verdict);
-        }
+        let verdict = match self.lower(topic, record, intent, state).await? {
+            Attempt::Clampable(verdict) if self.cluster.mode.manages() => verdict,
+            Attempt::Applied(verdict) | Attempt::Clampable(verdict) | Attempt::NotApplied(verdict) => {
+                return Ok(verdict);
+            }
+        };
         if state.is_none() {
             // Records and readers may have come since the last poll.
             self.cluster.observer.outdate(topic);
@@ -393,21 +415,21 @@ impl Changes<'_> {
         topic: &Arc<str>,
         record: &mut TopicRecord,
         intent: &WriteIntent,
-        state: Option<&ClusterState>,
-    ) -> Result<Verdict, StorageError> {
+        state: Option<&Arc<ClusterState>>,
+    ) -> Result<Attempt, StorageError> {
         if let Some(state) = state {
-            let verdict = self.check_change(topic, record, intent, state).await?;
-            if verdict.verdict == Outcome::Refused {
-                return Ok(verdict);
+            let check = self.check_change(topic, record, intent, state).await?;
+            if !check.is_allowed() {
+                return Ok(Attempt::blocked_by(&check, check.verdict(record)));
             }
         }
         if let Some(why) = LoweringBasis::new(self.cluster, record, intent).blocker() {
             let change = describe(&intent.before, &intent.after);
             let message = format!("{topic}: {change} blocked: {}", why.message);
-            return Ok(Verdict::blocked(why.reason, message));
+            return Ok(Attempt::NotApplied(Verdict::blocked(why.reason, message)));
         }
         let changed = self.run_change(topic, record, intent, Apply::new).await?;
-        Ok(verdict_after(topic, changed, self.retries))
+        Ok(attempt_after(topic, record, &changed, self.retries))
     }
 
     async fn check_change(
@@ -415,16 +437,11 @@ impl Changes<'_> {
         topic: &Arc<str>,
         record: &TopicRecord,
         intent: &WriteIntent,
-        state: &ClusterState,
-    ) -> Result<Verdict, StorageError> {
+        state: &Arc<ClusterState>,
+    ) -> Result<CheckResult, StorageError> {
         let edits = edits(&intent.before, &intent.after);
         let (change, now_ms) = ((topic, CheckedChange::Proposed(&edits)), self.cluster.now_ms());
-        let own = record.readers_for_check();
-        let protection = state.protection(topic, &own, record.guarded_for());
-        let checked = check(self.cluster.client(), state, change, &protection.policy, now_ms);
-        let mut verdict = Box::pin(checked).await?;
-        protection.explain(&mut verdict);
-        Ok(verdict)
+        Ok(CheckResult::gather(self.cluster.client(), Arc::clone(state), change, record, now_ms).await?)
     }
 
     /// Runs a lowering to completion, starting at `begin`.
@@ -469,8 +486,9 @@ impl Changes<'_> {
         intent: &WriteIntent,
     ) -> Result<Verdict, StorageError> {
         let state = self.cluster.observer.state_with(topic).await?;
-        let mut verdict = self.check_change(topic, record, intent, &state).await?;
-        if verdict.verdict != Outcome::Refused {
+        let check = self.check_change(topic, record, intent, &state).await?;
+        let mut verdict = check.verdict(record);
+        if check.is_allowed() {
             let change = describe(&intent.before, &intent.after);
             let why = self.cluster.mode.why_unchanged().unwrap_or_default();
             verdict.record_outcome(Disposition::OnlyObserved(&format!("{topic}: {change}"), &why));
@@ -526,15 +544,16 @@ impl Changes<'_> {
     }
 }
 
-/// The verdict on a lowering that has ended.
-fn verdict_after(topic: &str, changed: Changed, is_retried: bool) -> Verdict {
-    let rolled_back = changed.outcome == ApplyOutcome::RolledBack;
-    match changed.verdict {
-        Some(mut verdict) if rolled_back && verdict.verdict == Outcome::Refused => {
+/// What has come of a lowering that has ended.
+fn attempt_after(topic: &str, record: &TopicRecord, changed: &Changed, is_retried: bool) -> Attempt {
+    match (changed.outcome, changed.check.as_deref()) {
+        (ApplyOutcome::Applied, Some(check)) => Attempt::Applied(check.verdict(record)),
+        (ApplyOutcome::Blocked, Some(check)) => Attempt::blocked_by(check, check.verdict(record)),
+        (ApplyOutcome::RolledBack, Some(check)) if !check.is_allowed() => {
+            let mut verdict = check.verdict(record);
             verdict.record_outcome(Disposition::RolledBack);
-            verdict
+            Attempt::blocked_by(check, verdict)
         }
-        Some(verdict) if matches!(changed.outcome, ApplyOutcome::Applied | ApplyOutcome::Blocked) => verdict,
         _ => {
             let cause = changed
                 .cause
@@ -549,7 +568,7 @@ fn verdict_after(topic: &str, changed: Changed, is_retried: bool) -> Verdict {
             if is_retried {
                 verdict.add_sentence("It will be checked again");
             }
-            verdict
+            Attempt::NotApplied(verdict)
         }
     }
 }

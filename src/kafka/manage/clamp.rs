@@ -1,7 +1,7 @@
 //! Applies a blocked lowering in steps (`onLoss: Clamp`), and ends that.
 use std::sync::Arc;
 
-use tidemark_core::contract::{Disposition, EventKind, Outcome, Verdict};
+use tidemark_core::contract::{Disposition, EventKind, Verdict};
 use tidemark_core::keys::effects::LIMIT_KEYS;
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
@@ -9,7 +9,7 @@ use tidemark_core::units::about_duration_ms;
 use tidemark_core::write_intent::WriteIntent;
 use tokio::time::Instant;
 
-use super::changes::Changes;
+use super::changes::{Attempt, Changes};
 use super::cluster::Cluster;
 use super::decide::{ClampFacts, FormerLimits, decide_clamp};
 use super::describe;
@@ -118,7 +118,7 @@ async fn first_accepted<'a>(
     topic: &Arc<str>,
     record: &mut TopicRecord,
     (change, steps): (&WriteIntent, &'a [Overrides]),
-    state: &ClusterState,
+    state: &Arc<ClusterState>,
 ) -> Result<Option<&'a Overrides>, StorageError> {
     let cluster = changes.cluster;
     let changing = cluster.changing(topic);
@@ -130,11 +130,11 @@ async fn first_accepted<'a>(
         if step.after == step.before {
             return Ok(Some(after));
         }
-        let verdict = match changing.permit_raise(&step, Instant::now()).await? {
-            Some(permit) => changes.send_raise(record, &step, permit).await?,
-            None => changes.lower(topic, record, &step, Some(state)).await?,
-        };
-        if verdict.verdict != Outcome::Refused {
+        if let Some(permit) = changing.permit_raise(&step, Instant::now()).await? {
+            changes.send_raise(record, &step, permit).await?;
+            return Ok(Some(after));
+        }
+        if let Attempt::Applied(_) = changes.lower(topic, record, &step, Some(state)).await? {
             return Ok(Some(after));
         }
     }

@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemark_core::contract::{EventKind, OnLoss, Outcome};
+use tidemark_core::contract::{EventKind, OnLoss};
 use tidemark_core::keys::effects::is_deciding;
 use tidemark_core::keys::{CLEANUP_POLICY, DELETE_RETENTION_MS, MIN_COMPACTION_LAG_MS};
 use tidemark_core::reason::Reason;
@@ -350,34 +350,30 @@ async fn outside_verdict(
         unchecked = held_up => unchecked,
     };
     match checked {
-        Ok((verdict, state)) => {
+        Ok(check) => {
+            let (state, reason, is_blocked) = (&check.state, check.decision.reason(), !check.is_allowed());
             let before = cluster.settings(topic, |history| history.log_starts.clone());
-            let markers = history::markers(cluster, &state, topic).unwrap_or_default();
-            let lost = before.overtaken(&state, topic, &record.policy.readers, &markers);
-            let log_starts = LogStarts::for_topic(&state, topic, &record.policy.readers);
+            let markers = history::markers(cluster, state, topic).unwrap_or_default();
+            let lost = before.overtaken(state, topic, &record.policy.readers, &markers);
+            let log_starts = LogStarts::for_topic(state, topic, &record.policy.readers);
             cluster.settings(topic, |history| history.accept_log_starts(log_starts));
-            let doubt = match before.passed(&state, topic, &markers) {
+            let doubt = match before.passed(state, topic, &markers) {
                 Some(group) => Some(format!(
                     "group {} has either read or skipped the records that were deleted since the poll before",
                     text::name(group)
                 )),
-                None if verdict.reason == Reason::BelowMinAge && before.has_moved(&state, topic) => {
+                None if reason == Reason::BelowMinAge && before.has_moved(state, topic) => {
                     Some("records were deleted meanwhile, which may have been younger than minAge".to_owned())
                 }
-                None if verdict.verdict == Outcome::Refused => None,
-                None if verdict.reason == Reason::NoReadersKnown => {
-                    Some("no lasting reader is known".to_owned())
-                }
-                None if verdict.reason == Reason::LossAccepted => {
-                    Some("readers.onLoss accepts its loss".to_owned())
-                }
+                None if is_blocked => None,
+                None if reason == Reason::NoReadersKnown => Some("no lasting reader is known".to_owned()),
+                None if reason == Reason::LossAccepted => Some("readers.onLoss accepts its loss".to_owned()),
                 None => (lost.is_none() && state.logs_of(topic).iter().any(|(_, log)| log.log_start > 0))
                     .then(|| "whether a reader has lost records by it is unknown".to_owned()),
             };
-            let is_blocked = verdict.verdict == Outcome::Refused;
             OutsideVerdict {
                 is_blocked: Some(is_blocked),
-                why: is_blocked.then_some(verdict.message),
+                why: is_blocked.then(|| check.verdict(record).message),
                 losses: lost
                     .filter(|lost| !lost.is_empty())
                     .map(|lost| describe_losses(&lost)),

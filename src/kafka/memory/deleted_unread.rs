@@ -3,8 +3,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use tidemark_core::contract::{ReadersPolicy, Verdict};
-use tidemark_core::retention::{CountedPosition, Reader, counted_readers};
+use tidemark_core::contract::ReadersPolicy;
+use tidemark_core::retention::{CountedPosition, Impact, Reader, counted_readers};
 use tidemark_core::telemetry::text::shortened;
 use tidemark_core::write_intent::NotedLog;
 
@@ -41,8 +41,8 @@ pub(crate) fn describe_losses(lost: &[DeletedUnread]) -> String {
 }
 
 /// What has to be stored of a check for [`lost_by`].
-pub(crate) fn checked_logs(state: &ClusterState, topic: &Arc<str>, verdict: &Verdict) -> Vec<NotedLog> {
-    let bounds = verdict
+pub(crate) fn checked_logs(state: &ClusterState, topic: &Arc<str>, impact: &Impact) -> Vec<NotedLog> {
+    let bounds = impact
         .partitions
         .iter()
         .map(|found| (found.partition, found.would_be_start));

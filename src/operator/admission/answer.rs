@@ -174,7 +174,7 @@ fn steps_for_now(verdict: &Verdict) -> Vec<String> {
 pub(super) fn take_unenforced_access(verdict: &mut Verdict) -> Option<NotApplied> {
     let mut parts = verdict.not_applied.iter();
     let index = parts.position(|part| part.reason == Reason::AccessNotEnforced)?;
-    if verdict.reason == Reason::AccessNotEnforced {
+    if verdict.reason == Reason::AccessNotEnforced && verdict.is_refused_for_part() {
         verdict.verdict = Outcome::Applied;
         verdict.reason = match verdict.readers_at_risk.is_empty() {
             true => Reason::Applied,
@@ -345,6 +345,16 @@ mod tests {
             behind_ms: Some(8 * 86_400_000),
             detail: None,
             certain: true,
+        }
+    }
+
+    #[test]
+    fn a_blocked_change_stays_blocked_beside_unenforced_access() {
+        for &reason in Reason::ALL {
+            let mut verdict = Verdict::blocked(reason, "blocked".to_owned());
+            verdict.not_applied = vec![NotApplied::new(Reason::AccessNotEnforced, "not enforced")];
+            assert!(take_unenforced_access(&mut verdict).is_some());
+            assert_eq!((verdict.verdict, verdict.reason), (Outcome::Refused, reason));
         }
     }
 
