@@ -16,7 +16,7 @@ configurations:
   - names.yaml
 images:
   - name: tidemark
-    newTag: 0.8.0
+    newTag: 0.9.0
 resources:
   - namespace.yaml
   - rbac.yaml

@@ -16,7 +16,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: plan
-          image: tidemark:0.8.0
+          image: tidemark:0.9.0
           args: [plan, --file=/topics]
           env:
             - {name: TIDEMARK_CONTROL, value: "http://tidemark-console:9099/api"}

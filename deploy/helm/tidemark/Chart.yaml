@@ -2,8 +2,8 @@ apiVersion: v2
 name: tidemark
 description: Blocks changes of Kafka topic retention that would delete unread records
 type: application
-version: 0.8.0
-appVersion: 0.8.0
+version: 0.9.0
+appVersion: 0.9.0
 # The rules of the Topic's schema compare with the stored object, which API servers do from 1.30 on.
 kubeVersion: ">=1.30.0-0"
 keywords: [kafka, retention, operator, event streaming]
@@ -26,7 +26,7 @@ annotations:
       description: TidemarkVolumeFilling fires earlier for partitions with limits, and for engines that share a job
   artifacthub.io/images: |
     - name: tidemark
-      image: tidemark:0.8.0
+      image: tidemark:0.9.0
   artifacthub.io/crds: |
     - kind: Topic
       version: v1alpha1

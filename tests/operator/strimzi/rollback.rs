@@ -15,7 +15,7 @@ use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, binary};
 use crate::support::wait::until;
 
-const RELEASE_BEFORE: &str = "4c3b7628";
+const RELEASE_BEFORE: &str = "00abdb22";
 
 /// The source tree of that release, with its binary in `bin`. It is kept for the next run.
 fn build_release_before() -> PathBuf {
