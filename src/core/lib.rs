@@ -18,6 +18,7 @@ pub mod names;
 pub mod newtypes;
 pub mod origin;
 pub mod positions;
+pub mod probation;
 #[cfg(feature = "test-support")]
 pub mod random;
 pub mod reason;

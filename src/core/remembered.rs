@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::contract::Acceptances;
 use crate::positions::{SkippedOffsets, UncommittedReader};
+use crate::probation::Probation;
 use crate::seen_logs::SeenLogs;
 use crate::settings::{Overrides, shared};
 use crate::telemetry::new_losses::NewLoss;
@@ -87,6 +88,9 @@ pub struct Remembered {
     /// The losses that have not been scraped for 15 minutes yet.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub new_losses: Vec<NewLoss>,
+    /// The lowerings of the last eight days, each with the overrides of limits from before it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub probation: Option<Box<Probation<Overrides>>>,
 }
 
 impl Remembered {

@@ -12,7 +12,7 @@
 //! | `memory` | what a cluster forgets between two polls |
 //! | `check` | the proof that a change deletes no unread record |
 //! | `ages`, `outside` | `maxAge`; what other clients have changed |
-//! | `trim`, `survey` | what trim may delete; the figures of topics and readers |
+//! | `trim`, `survey`, `probation` | what trim may delete; the figures of topics and readers; who needs former limits |
 //! | `topic`, `exporter` | the record and the state of each topic; metrics |
 //! | `write`, `planned` | permits, and the only code that changes a cluster; the verdict on a whole spec |
 //! | `apply` | the steps of one change |
@@ -32,6 +32,7 @@ mod memory;
 mod observe;
 mod outside;
 pub mod planned;
+mod probation;
 pub mod register;
 pub mod survey;
 mod topic;

@@ -6,13 +6,15 @@ mod watch;
 use std::sync::Arc;
 
 use tidemark_core::contract::{
-    DesiredTopic, Disposition, EffectiveConfig, EffectiveValue, NotApplied, Outcome, Owner, ReadersPolicy,
-    SettingChange, Verdict, Warning,
+    ChangeHistory, DesiredTopic, Disposition, EffectiveConfig, EffectiveValue, NotApplied, OnLoss, Outcome,
+    Owner, ReadersPolicy, SettingChange, Verdict, Warning,
 };
 use tidemark_core::decision::{Action, Alteration, Facts, KeyLoss, decide};
+use tidemark_core::keys::effects::{LIMIT_KEYS, keeps_as_long};
 use tidemark_core::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS, SEGMENT_BYTES};
 use tidemark_core::names;
 use tidemark_core::positions::forgotten_by_ignoring;
+use tidemark_core::probation::Probation;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::KeyRetentionChange;
 use tidemark_core::settings::Overrides;
@@ -33,6 +35,8 @@ use crate::check::plan::{gather, mark_clamped, verdict_on};
 use crate::edits::edits;
 use crate::observe::settings::{describe_topic, overrides, source};
 use crate::observe::truncation::is_unsupported;
+use crate::probation::limits::higher_of;
+use crate::probation::readers_and_logs;
 use crate::survey::freed::count_whole_segments;
 use crate::topic::record::TopicRecord;
 use crate::trim::compacted::TableEdit;
@@ -301,9 +305,11 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         policy.is_unwatched = !self.will_be_watched(topic, known, desired);
         policy.history.awaits_reader |= known.record.awaits_reader(&desired.config);
         let acceptances = &known.record.remembered.acceptances;
-        if acceptances.unspent(desired.accept_loss.as_deref()).is_some() {
-            policy.accept_loss();
-        }
+        let policy = policy.with_history(ChangeHistory {
+            accepts_loss: acceptances.unspent(desired.accept_loss.as_deref()).is_some(),
+            failed_probation: known.record.failed_probation(&desired.config),
+            ..policy.history.clone()
+        });
         let table = TableEdit {
             topic,
             before: &before,
@@ -346,6 +352,9 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             verdict.refuse(Reason::Unsupported, rejected(topic, &error));
         }
         verdict.in_force.config = limits_in_force(&settings);
+        if known.applier == Applier::Manager && !policy.is_unwatched {
+            verdict.probation_until_ms = self.probation_after(topic, &verdict, known.record, &policy);
+        }
         if let Some(what) = known.possibly_removed(&before, &desired.config) {
             verdict.add_not_checked(what);
         }
@@ -370,6 +379,31 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         let has_resource = desired.owner.is_some() || known.record.owner().is_some();
         let is_own = self.watch.is_none() && has_resource;
         known.applier != Applier::Other && (is_own || self.state.published.is_watched(topic))
+    }
+
+    /// Until when a topic is on probation once a manager has applied the change with this verdict, ms.
+    fn probation_after(
+        &self,
+        topic: &Arc<str>,
+        verdict: &Verdict,
+        record: &TopicRecord,
+        policy: &ReadersPolicy,
+    ) -> Option<i64> {
+        if !matches!(verdict.verdict, Outcome::Applied | Outcome::Unchanged)
+            || policy.on_loss == OnLoss::Allow
+        {
+            return None;
+        }
+        let mut probation = Probation::clone(&record.remembered.probation.clone().unwrap_or_default());
+        let is_lowered = |change: &SettingChange| {
+            LIMIT_KEYS.contains(&change.key.as_str())
+                && !keeps_as_long(&change.key, Some(&change.from), Some(&change.to))
+        };
+        if verdict.rests_on_readers() && verdict.changes.iter().any(is_lowered) {
+            let (counted, logs) = readers_and_logs(self.state, topic, policy);
+            probation.begin(Overrides::new(), (&counted, &logs), self.now_ms, higher_of);
+        }
+        probation.until_ms().filter(|until_ms| self.now_ms <= *until_ms)
     }
 
     /// The warning where `policy` ignores readers that are only remembered. The syncs of a mirror stay on the cluster.

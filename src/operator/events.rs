@@ -196,6 +196,7 @@ pub fn of_engine(event: &EngineEvent) -> Option<TopicEvent> {
         EventKind::LoweredBehindReader => ("LoweredBehindReader", "Watch"),
         EventKind::DeletedOutside => ("DeletedOutside", "Watch"),
         EventKind::MinAgeCut => ("MinAgeCut", "Watch"),
+        EventKind::ProbationEnded => ("ProbationEnded", "Watch"),
         _ => return None,
     };
     Some(TopicEvent::new(

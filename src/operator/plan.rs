@@ -4,8 +4,8 @@
 //! unreachable engine, an owner that cannot be read or an empty list. Data is deleted only for a deletion
 //! mark on the resource that owns the topic.
 use tidemark_core::contract::{
-    DeleteTopic, DeletionPolicy, DesiredTopic, EffectiveConfig, NotApplied, ObservedTopic, Owner,
-    PartitionConfig, Problem, SettingChange, TopicPolicy, ValueSource,
+    DeleteTopic, DeletionPolicy, DesiredTopic, EffectiveConfig, NotApplied, ObservedProbation, ObservedTopic,
+    Owner, PartitionConfig, Problem, SettingChange, TopicPolicy, ValueSource,
 };
 use tidemark_core::decision::shorter_min_age;
 use tidemark_core::keys::effects::{decide_alike, deciding_overrides};
@@ -242,7 +242,12 @@ impl ReconcilePlan {
         }
         self.former_min_age_ms = found.readers_policy.min_age_ms;
         let settings = differences(&desired, found);
-        if *ownership == Ownership::Ours && !input.topic.is_edited() && !is_pending(&desired, found) {
+        let is_explained = is_pending(&desired, found)
+            || found
+                .probation
+                .as_ref()
+                .is_some_and(ObservedProbation::has_failed);
+        if *ownership == Ownership::Ours && !input.topic.is_edited() && !is_explained {
             self.drift = settings.clone();
         }
         if needs_apply(&desired, found, ownership, &settings) {

@@ -9,7 +9,6 @@ pub mod storage_view;
 pub(crate) mod throttle;
 pub(crate) mod trim;
 
-use k8s_openapi::jiff::Timestamp;
 use tidemark_core::capacity::AllTopics;
 use tidemark_core::contract::{
     DesiredTopic, InForce, NotApplied, ObservedTopic, Outcome, PendingChange, ProblemCode, ValueSource,
@@ -20,6 +19,7 @@ use tidemark_core::settings::CleanupPolicy;
 use tidemark_core::spec_rules::{self, StorageKind};
 use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::text;
+pub(crate) use tidemark_core::telemetry::text::time;
 use tidemark_core::units;
 
 use self::capacity::{capacity, fits, number};
@@ -29,8 +29,8 @@ use crate::resource::conditions::{
     self, ConditionStatus, EXPOSED, Finding, PAUSED, READY, RETENTION_APPLIED, STORAGE_HEALTHY,
 };
 use crate::resource::status::{
-    MAX_LISTED, StatusInForce, StatusPartitionValues, StatusPlan, StatusPlanPartition, StatusReaderAtRisk,
-    StatusReaders, StatusWeakenedMinAge, TopicStatus,
+    MAX_LISTED, StatusInForce, StatusPartitionValues, StatusPlan, StatusPlanPartition, StatusProbation,
+    StatusReaderAtRisk, StatusReaders, StatusWeakenedMinAge, TopicStatus,
 };
 use crate::resource::stored_messages;
 use crate::resource::topic::Topic;
@@ -156,11 +156,6 @@ pub(crate) fn status(facts: &Facts<'_>, demand: Option<AllTopics>) -> (TopicStat
     (status, brief)
 }
 
-/// A time in RFC 3339, to the second, as in `metav1.Time`.
-pub(crate) fn time(ms: i64) -> String {
-    Timestamp::from_second(ms.div_euclid(1_000)).map_or_else(|_| String::new(), |time| time.to_string())
-}
-
 fn observed(status: &mut TopicStatus, found: &ObservedTopic, facts: &Facts<'_>) {
     // A name in the status cannot be changed, which is wrong for a topic that this Topic never got.
     let is_not_taken =
@@ -185,6 +180,18 @@ fn observed(status: &mut TopicStatus, found: &ObservedTopic, facts: &Facts<'_>) 
         .pending
         .as_ref()
         .map(|pending| pending_change(pending, found, facts));
+    status.probation = found.probation.as_ref().map(|probation| StatusProbation {
+        until: probation.until_ms.map(time),
+        failures: probation
+            .failure
+            .as_ref()
+            .map_or(0, |failure| i32::try_from(failure.count).unwrap_or(i32::MAX)),
+        blocked_until: probation
+            .failure
+            .as_ref()
+            .and_then(|failure| failure.blocked_until_ms)
+            .map(time),
+    });
     status.readers = Some(StatusReaders {
         checked: i32::try_from(found.readers.checked).unwrap_or(i32::MAX),
         slowest: found

@@ -130,12 +130,8 @@ async fn shorter_segments_take_nothing_unread_within_the_safety_margin() {
     assert_eq!(scene.log_start("t", 0).await, 0);
     scene.clock.advance_ms(HOUR);
     scene.pass().await;
-    assert_eq!(scene.log_start("t", 0).await, 30);
-    let lost = events(&scene, EventKind::RecordsLost).join("\n");
-    assert!(
-        lost.contains("--group billing --topic t:0 --reset-offsets"),
-        "{lost}"
-    );
+    assert_eq!(scene.log_start("t", 0).await, 0, "the probation goes on keeping");
+    assert_eq!(events(&scene, EventKind::RecordsLost), Vec::<String>::new());
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -54,6 +54,7 @@ mod other_users;
 mod paused;
 mod pending_changes;
 mod power_loss;
+mod probation;
 mod promises;
 mod readers;
 mod recovery;

@@ -46,6 +46,7 @@ mod overlays;
 mod permissions;
 mod power_loss;
 mod previous_manifests;
+mod probation;
 mod register;
 mod releases;
 mod rules;

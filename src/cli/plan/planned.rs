@@ -298,6 +298,20 @@ pub fn unchanged(planned: &[Planned]) -> Option<String> {
     (!names.is_empty()).then(|| format!("unchanged: {}", text::first_of(names, MAX_NAMED)))
 }
 
+/// Until when the planned topics are on probation at the latest; `None` if none is.
+pub fn probation(planned: &[Planned]) -> Option<String> {
+    let on_probation = || {
+        planned
+            .iter()
+            .filter(|one| one.verdict.probation_until_ms.is_some())
+    };
+    let until_ms = on_probation()
+        .filter_map(|one| one.verdict.probation_until_ms)
+        .max()?;
+    let names = text::first_of(on_probation().map(|one| text::escaped(&one.resource)), MAX_NAMED);
+    Some(format!("on probation until {}: {names}", text::time(until_ms)))
+}
+
 /// The planned topics that have something to report, the gravest first. Safe changes begin with those that delete most
 /// of their topic.
 pub fn listed(planned: &[Planned]) -> Vec<&Planned> {

@@ -229,7 +229,8 @@ fn reasons(topics: &Shown, screen: &Screen) -> String {
     text
 }
 
-/// Floor, ceiling and kept bytes of each trimmed Topic, what is amiss with a `maxAge`, and the warnings of its storage.
+/// Floor, ceiling and kept bytes of each trimmed Topic, its probation, what is amiss with a `maxAge`, and the warnings
+/// of its storage.
 fn notes(topics: &Shown, screen: &Screen) -> String {
     let mut text = String::new();
     // A warning on the volume is the same for every Topic.
@@ -258,6 +259,12 @@ fn notes(topics: &Shown, screen: &Screen) -> String {
             .map(|storage| storage.message.clone());
         for sentence in trimmed(status)
             .into_iter()
+            .chain(
+                status
+                    .probation
+                    .as_ref()
+                    .and_then(|one| Some(format!("on probation until {}", one.until.as_ref()?))),
+            )
             .chain(failed)
             .chain(warnings)
             .chain(status.min_age_warning().map(|weakened| weakened.warning))

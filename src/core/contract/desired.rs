@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::probation::ProbationFailure;
 use super::trim::TrimPolicy;
 use super::verdict::ReaderKind;
 use crate::access::AccessRule;
@@ -149,7 +150,7 @@ pub struct ReadersPolicy {
 }
 
 /// What is known of a change beside its values, and bears on its check.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ChangeHistory {
     /// It was blocked for want of a reader. A group that has appeared since may not be a lasting reader.
     pub awaits_reader: bool,
@@ -157,20 +158,31 @@ pub struct ChangeHistory {
     pub sets_back: bool,
     /// An [acceptance](super::Acceptances) covers it.
     pub accepts_loss: bool,
+    /// It was in force, and a reader has needed the former limits.
+    pub failed_probation: Option<Box<ProbationFailure>>,
 }
 
 impl ReadersPolicy {
-    /// For the check of a change with this history. A rescue is never set back in part, or at a loss.
+    /// For the check of a change with this history. A rescue is never set back in part, or at a loss. A change whose
+    /// probation has failed is not clamped, and that failure counts unless its reader is ignored or its loss accepted.
     #[must_use]
     pub fn with_history(&self, history: ChangeHistory) -> Self {
         let mut policy = Self {
             history,
             ..self.clone()
         };
-        if history.sets_back {
+        if policy.history.sets_back {
             policy.on_loss = OnLoss::Refuse;
-        } else if history.accepts_loss {
+        } else if policy.history.accepts_loss {
             policy.accept_loss();
+        }
+        let is_allowed = policy.on_loss == OnLoss::Allow;
+        let failure = &mut policy.history.failed_probation;
+        failure.take_if(|failure| {
+            is_allowed || (failure.need.kind.can_be_listed() && self.ignores(&failure.need.name))
+        });
+        if failure.is_some() {
+            policy.on_loss = OnLoss::Refuse;
         }
         policy
     }

@@ -74,6 +74,8 @@ event_kinds! {
     DeletedOutside,
     /// The limits in force on a Kafka cluster delete records that are younger than `minAge`.
     MinAgeCut,
+    /// A Topic of a Kafka cluster was paused or deleted, so nothing follows the readers of its last lowering.
+    ProbationEnded,
 }
 
 impl EventKind {
@@ -99,6 +101,7 @@ impl EventKind {
                 | Self::RetentionBlocked
                 | Self::DeletedOutside
                 | Self::MinAgeCut
+                | Self::ProbationEnded
         )
     }
 }

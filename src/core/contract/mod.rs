@@ -17,6 +17,7 @@ mod overview;
 mod pass;
 mod policy;
 mod policy_rules;
+mod probation;
 mod problem;
 mod queries;
 mod reader_total;
@@ -46,6 +47,7 @@ pub use self::overview::{TopicFigures, TopicOrder, TopicOverview, TopicOverviews
 pub use self::pass::{PartitionPass, PassReport};
 pub use self::policy::TopicPolicy;
 pub use self::policy_rules::{FollowedRules, PolicyRule, PolicyRules};
+pub use self::probation::{ObservedProbation, ProbationFailure, ReaderNeed};
 pub use self::problem::{Problem, ProblemCode};
 pub use self::queries::{EventQuery, PlanQuery, PositionQuery, ReaderQuery, SegmentQuery};
 pub(crate) use self::reader_total::{MAX_NAMED_READERS, totals_in_words};

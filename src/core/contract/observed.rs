@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use super::acceptances::Acceptances;
 use super::compaction::ObservedCompaction;
 use super::desired::{DeletionPolicy, Owner, ReadersPolicy};
+use super::probation::ObservedProbation;
 use super::trim::{ObservedMaxAge, ObservedTrim};
 use super::urgency::Urgency;
 use super::verdict::{InForce, NotApplied, PendingChange, ReaderKind};
@@ -167,6 +168,9 @@ pub struct ObservedTopic {
     #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
     pub unmanaged: Overrides,
     pub pending: Option<PendingChange>,
+    /// Present while a lowering is on probation, or is blocked again after one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub probation: Option<ObservedProbation>,
     pub partitions: Vec<ObservedPartition>,
     /// On a Kafka cluster, the replicas of the partition that has fewest.
     #[serde(default, skip_serializing_if = "Option::is_none")]

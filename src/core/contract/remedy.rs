@@ -53,6 +53,10 @@ sentences! {
         "Choose at least {}, start the group, or set a shorter safety margin with spec.readers.headroom",
         Vec::from_iter(lowest_safe.iter().map(SafeLimit::shown)).join(", ")
     );
+    RaiseForReader { limits: Vec<SafeLimit> } => format!(
+        "To cover that, choose {}",
+        Vec::from_iter(limits.iter().map(SafeLimit::shown)).join(" and ")
+    );
     EndTransaction { open: OpenTransaction, topic: String, partition: i32, kind: ReaderKind, name: String } =>
         format!("The {}: {}", open.finding(kind, &name, partition), open.next_step(&topic, partition));
 

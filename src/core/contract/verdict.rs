@@ -410,6 +410,9 @@ pub struct Verdict {
     /// What the change deletes, if it lowers a limit by age or size.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lowering: Option<Box<LoweringEffect>>,
+    /// In the answer to a plan: until when the topic is on probation if the change is applied now, ms.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub probation_until_ms: Option<i64>,
 }
 
 /// The lowest value of a lowered limit under which no reader loses a record at the time of the check.
@@ -575,6 +578,7 @@ impl Verdict {
             trim: None,
             max_age: None,
             lowering: None,
+            probation_until_ms: None,
         }
     }
 }

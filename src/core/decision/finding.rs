@@ -121,7 +121,7 @@ impl Findings {
 
     /// Whether it is blocked wherever its readers are.
     pub(crate) fn is_overruled(&self) -> bool {
-        self.is_blocked() && self.decided_by() != Some(Rule::Readers)
+        self.is_blocked() && !matches!(self.decided_by(), Some(Rule::Readers | Rule::Probation))
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &Finding> {

@@ -134,6 +134,18 @@ fn row(rule: Rule) -> (fn(&mut Scene), [Cell; 3]) {
                 NotApplicable("whoever deletes a table means all of its keys"),
             ],
         ),
+        Rule::Probation => (
+            |scene| {
+                let failure = serde_json::json!({
+                    "count": 2,
+                    "blockedUntilMs": 0,
+                    "declared": {},
+                    "need": {"kind": "Group", "name": "billing"},
+                });
+                scene.policy.history.failed_probation = serde_json::from_value(failure).unwrap();
+            },
+            of_limits(Blocks(Reason::SlowReader)),
+        ),
         Rule::Readers => (|scene| scene.position = 99, [Blocks(Reason::SlowReader); 3]),
         Rule::Clock => (
             |scene| {

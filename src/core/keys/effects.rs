@@ -137,6 +137,13 @@ pub fn deciding_keys() -> impl Iterator<Item = &'static str> {
         .filter(|name| is_deciding(name))
 }
 
+/// The overrides of [`LIMIT_KEYS`] among these.
+pub fn limits(overrides: &Overrides) -> Overrides {
+    let mut limits = overrides.clone();
+    limits.retain(|key, _| LIMIT_KEYS.contains(&key.as_str()));
+    limits
+}
+
 /// Orders the values of a setting of Kafka: the higher the rank, the longer records stay, and no limit is
 /// `i64::MAX`. `None` where values have no such order, as those of `cleanup.policy`.
 pub fn rank(name: &str, value: &str) -> Option<i64> {

@@ -1,8 +1,8 @@
-//! Protection of records that were unread when a lower limit was checked.
+//! Protection of unread records from a lower limit.
 //!
 //! The check sees the log of one moment; retention passes run later, on a log that has grown. So a pass under
 //! lowered limits deletes a segment only if the settings from before the change delete it too, or if every
-//! counted reader has read the records that the promise covers. The guarantee then does not depend on how
+//! reader of the promise has read the records that the promise covers. The guarantee then does not depend on how
 //! fast records arrive.
 use super::plan::{PassView, Plan};
 use super::rules::Rules;
@@ -14,6 +14,11 @@ pub struct Promise {
     pub before: Rules,
     /// Records from this offset on came after the check and are not covered; [`i64::MAX`] covers all.
     pub covers_to: i64,
+    /// The first offset that one of its readers has not read; [`i64::MAX`] without a reader.
+    pub read_to: i64,
+    /// The log end at a change since which segments may have been smaller than under `before`. Without it, the rules
+    /// of the pass say whether they are.
+    pub smaller_from: Option<i64>,
 }
 
 /// The promises that hold on one partition.
@@ -21,16 +26,11 @@ pub struct Promise {
 pub struct Promises {
     /// Each of them, in any order.
     pub promises: Vec<Promise>,
-    /// The first offset that some counted reader has not read; [`i64::MAX`] without counted readers.
-    pub read_to: i64,
 }
 
 impl Promises {
     /// No promise: a pass deletes by the rules alone.
-    pub const NONE: Self = Self {
-        promises: Vec::new(),
-        read_to: i64::MAX,
-    };
+    pub const NONE: Self = Self { promises: Vec::new() };
 }
 
 impl PassView<'_> {
@@ -40,9 +40,9 @@ impl PassView<'_> {
         let allowed = promises
             .promises
             .iter()
-            .filter(|promise| promises.read_to < promise.covers_to.min(self.log_end))
+            .filter(|promise| promise.read_to < promise.covers_to.min(self.log_end))
             .map(|promise| {
-                let read = self.profile.closed_ending_by(promises.read_to);
+                let read = self.profile.closed_ending_by(promise.read_to);
                 read.max(self.deleted_before(rules, promise))
             })
             .min();
@@ -56,11 +56,10 @@ impl PassView<'_> {
     fn deleted_before(&self, rules: &Rules, promise: &Promise) -> usize {
         let before = &promise.before;
         let plan = self.plan(before);
-        let closed_since = match promise.covers_to {
-            i64::MAX if !rules.rolls_sooner_than(before) => return plan.deleted(),
-            i64::MAX => 0,
-            // Whatever `rules` say: segments may have been smaller for a while.
-            end => self.profile.position_of(end.saturating_sub(1)).unwrap_or(0),
+        let closed_since = match promise.smaller_from {
+            None if !rules.rolls_sooner_than(before) => return plan.deleted(),
+            None => 0,
+            Some(end) => self.profile.position_of(end.saturating_sub(1)).unwrap_or(0),
         };
         // A segment that the size limit may have left has to expire before the age limit reaches any later one.
         let by_size = self.in_whole_segments(before, closed_since, plan.by_start + plan.by_size);
@@ -131,6 +130,15 @@ mod tests {
             .collect()
     }
 
+    fn promise(before: Rules, covers_to: i64, read_to: i64) -> Promise {
+        Promise {
+            before,
+            covers_to,
+            read_to,
+            smaller_from: (covers_to < i64::MAX).then_some(covers_to),
+        }
+    }
+
     fn deleted(before: Rules, covers_to: i64, read_to: i64) -> (usize, i64) {
         let profile = profile();
         let view = PassView::new(&profile, 0..50, NOW);
@@ -140,8 +148,7 @@ mod tests {
         };
         assert_eq!(view.plan(&all).deleted(), 5);
         let promises = Promises {
-            promises: vec![Promise { before, covers_to }],
-            read_to,
+            promises: vec![promise(before, covers_to, read_to)],
         };
         let plan = view.plan_keeping(&all, &promises);
         assert_eq!(plan.by_size, plan.deleted());
@@ -193,13 +200,8 @@ mod tests {
     fn of_several_promises_the_strictest_holds() {
         let profile = profile();
         let view = PassView::new(&profile, 0..50, NOW);
-        let promise = |covers_to| Promise {
-            before: Rules::unlimited(),
-            covers_to,
-        };
         let promises = Promises {
-            promises: vec![promise(10), promise(40)],
-            read_to: 20,
+            promises: Vec::from([10, 40].map(|covers_to| promise(Rules::unlimited(), covers_to, 20))),
         };
         let rules = Rules {
             retention_ms: 0,

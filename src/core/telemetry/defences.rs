@@ -34,6 +34,8 @@ pub enum Defence {
     LastRead,
     /// Positions that are too many to store are stored as bounds.
     PositionBounds,
+    /// The former limits keep unread records after a lowering, on the engine too.
+    Probation,
 }
 
 impl Defence {

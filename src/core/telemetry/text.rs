@@ -126,6 +126,11 @@ pub fn shortened(value: &str) -> String {
     escaped(&truncated(value, MOST))
 }
 
+/// A time in ms since 1970 in RFC 3339, to the second, as in `metav1.Time`. It is empty if it is out of range.
+pub fn time(ms: i64) -> String {
+    jiff::Timestamp::from_second(ms.div_euclid(1_000)).map_or_else(|_| String::new(), |time| time.to_string())
+}
+
 /// `1 topic`, `2 topics`.
 pub fn plural(count: impl Display, noun: &str) -> String {
     let count = count.to_string();

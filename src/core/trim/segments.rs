@@ -79,8 +79,9 @@ impl TrimRule {
             promises: vec![Promise {
                 before: Rules::unlimited(),
                 covers_to: i64::MAX,
+                read_to,
+                smaller_from: None,
             }],
-            read_to,
         };
         Some(view.plan_keeping(&self.floor(), &unread)).filter(|plan| !plan.is_empty())
     }

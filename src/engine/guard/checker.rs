@@ -4,7 +4,7 @@ use std::sync::Arc;
 use tidemark_core::contract::{Outcome, ReadersPolicy};
 use tidemark_core::decision::{UnknownFact, decide};
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::{CheckPeriod, Proposed, Rules, Watch};
+use tidemark_core::retention::{CheckPeriod, Proposed, Rules, Watch, counted_readers};
 
 use crate::guard::blockers::describe_readers;
 use crate::guard::evaluation::Evaluation;
@@ -169,8 +169,15 @@ impl Checker {
             (Vec::new(), Watch::until_safe(impact, reason))
         };
         let logs = topic.partitions.iter();
+        let decision = decide(facts);
+        let lowers = decision.is_allowed() && proposal.layers().is_some() && proposal.might_lower_any(topic);
         Evaluation {
-            decision: decide(facts),
+            readers: if lowers {
+                counted_readers(change.readers.to_vec(), policy)
+            } else {
+                Vec::new()
+            },
+            decision,
             was_compacted,
             clamped,
             watch,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use tidemark_core::contract::{Outcome, Verdict};
 use tidemark_core::decision::{Decision, decide};
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::{Clamped, Impact, Rules, Watch};
+use tidemark_core::retention::{Clamped, CountedReader, Impact, Rules, Watch};
 
 use crate::guard::accepted_losses::AcceptedLosses;
 use crate::topics::record::TopicRecord;
@@ -21,6 +21,8 @@ pub(crate) struct Evaluation {
     pub watch: Watch,
     /// Log end offsets at the check, by partition number; `i64::MAX` where a partition is offline.
     pub log_ends: Vec<i64>,
+    /// The readers that have counted, if the change is allowed and could delete a record sooner.
+    pub readers: Vec<CountedReader>,
 }
 
 impl Evaluation {

@@ -29,6 +29,16 @@ const GUARDED_KEYS: [&str; 11] = [
     "tidemark.ignore.timestamps.ahead.ms",
 ];
 
+/// The keys whose lowering is on probation.
+const PROBATION_KEYS: [&str; 6] = [
+    "internal.segment.bytes",
+    RETENTION_BYTES,
+    RETENTION_MS,
+    SEGMENT_BYTES,
+    "segment.jitter.ms",
+    SEGMENT_MS,
+];
+
 /// Stands for the partitions without overrides, which are all alike.
 const ANY_OTHER: i32 = i32::MAX;
 
@@ -106,6 +116,15 @@ pub(crate) fn with_clamped(proposed: &Layers, clamped: &BTreeMap<i32, Rules>) ->
 ///
 /// A clamp brings these into force. Readers rely on them from then on, so the end of the clamp must not take them back.
 pub fn with_raises(baseline: &Layers, proposed: &Layers) -> Layers {
+    with_raises_of(&GUARDED_KEYS, baseline, proposed)
+}
+
+/// `in_force` with each limit of `former` that keeps records longer.
+pub(crate) fn with_higher_limits(in_force: &Layers, former: &Layers) -> Layers {
+    with_raises_of(&PROBATION_KEYS, in_force, former)
+}
+
+fn with_raises_of(keys: &[&str], baseline: &Layers, proposed: &Layers) -> Layers {
     let own = baseline
         .partition_config
         .keys()
@@ -121,7 +140,7 @@ pub fn with_raises(baseline: &Layers, proposed: &Layers) -> Layers {
             set(&mut values.config, key, value_on(baseline, partition, key));
         }
         // `cleanup.policy` comes last, because it decides whether the limits have any effect.
-        for key in GUARDED_KEYS.into_iter().rev() {
+        for key in keys.iter().rev() {
             let wanted = value_on(proposed, partition, key);
             if wanted != value_on(&values, partition, key) {
                 let mut tried = values.clone();
@@ -176,11 +195,13 @@ pub(crate) fn might_lower(old: &Rules, new: &Rules) -> bool {
 /// Whether `new` could delete anything on any partition, now or later, that `old` would keep. Settings that
 /// cannot be read could.
 pub(crate) fn might_lower_any(old: &Layers, new: &Layers) -> bool {
-    let own = old.partition_config.keys().chain(new.partition_config.keys());
-    let partitions: BTreeSet<i32> = own.copied().chain([ANY_OTHER]).collect();
-    partitions
-        .into_iter()
-        .any(|partition| might_lower_on(old, new, partition))
+    distinct_partitions(old, new).any(|partition| might_lower_on(old, new, partition))
+}
+
+/// The partitions with overrides in either, and one that stands for all others.
+pub(crate) fn distinct_partitions(one: &Layers, other: &Layers) -> impl Iterator<Item = i32> + use<> {
+    let own = one.partition_config.keys().chain(other.partition_config.keys());
+    BTreeSet::from_iter(own.copied().chain([ANY_OTHER])).into_iter()
 }
 
 /// The same on one partition.

@@ -32,6 +32,7 @@ pub mod pending;
 pub(crate) mod pending_runner;
 pub(crate) mod planned;
 mod preview;
+pub(crate) mod probation;
 mod records;
 pub(crate) mod transition;
 pub(crate) mod trim_spec;
@@ -197,6 +198,14 @@ impl Guard {
         let checked = self.check(topic, &change, readers, at_ms);
         let mut transition = transition(change, &checked.facts(topic, self.config.clock.wall_ms()));
         if plan.is_some() {
+            let record = match &transition.topic {
+                TopicChange::Record(record) => record,
+                _ => &topic.record,
+            };
+            let probation = record.probation.observed(self.config.clock.wall_ms());
+            transition.verdict.probation_until_ms = probation
+                .and_then(|probation| probation.until_ms)
+                .filter(|_| !transition.verdict.pending);
             return Ok(transition.verdict);
         }
         let (evaluation, pending) = (&checked.evaluation, checked.pending.as_ref());
@@ -204,7 +213,7 @@ impl Guard {
             consumers::remember_blockers(&self.checker.readers, topic, &evaluation.impact().losses);
         }
         let pending_record = pending.map(|pending| &pending.record);
-        history::note(&mut transition, checked.history, pending_record);
+        history::note(&mut transition, &checked.history, pending_record);
         if let Some(pending) = pending {
             self.explain_release(topic, pending, is_resumed, &mut transition);
         }
@@ -231,8 +240,8 @@ impl Guard {
         };
         let pending = self.pending.get(&topic.record.name);
         let pending_record = pending.as_ref().map(|pending| &pending.record);
-        let history = history::change_history(change, pending_record, &topic.record.acceptances);
-        let policy = &policy.with_history(history);
+        let history = history::change_history(change, pending_record, &topic.record);
+        let policy = &policy.with_history(history.clone());
         let before = BeforeCheck::capture(topic, self.checker.clock_guard.now_for_verdict());
         let mut evaluation = self.checker.check_from(at_ms, topic, proposal(change), policy);
         if let Some(doubt) = self.doubt_about_adoption(topic, proposal(change), policy) {

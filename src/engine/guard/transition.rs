@@ -11,7 +11,7 @@ use crate::guard::evaluation::Evaluation;
 use crate::guard::layers;
 use crate::guard::offset_resets::OffsetResets;
 use crate::guard::pending::{PendingRecord, PendingTarget};
-use crate::guard::trim_spec;
+use crate::guard::{probation, trim_spec};
 use crate::topics::promises::PromiseRecord;
 use crate::topics::record::{Layers, TopicRecord};
 
@@ -252,6 +252,7 @@ fn apply_allowed(record: &mut TopicRecord, proposed: &Layers, facts: &ChangeFact
         }
         note_promise(record, facts);
     }
+    probation::note_change(record, facts, !verdict.pending);
     if !verdict.pending {
         record.acceptances.spend();
     }
@@ -304,6 +305,8 @@ fn declare(declaration: DeclaredTopic, facts: &ChangeFacts<'_>) -> Transition {
         is_pending,
         is_applied,
     } = apply_allowed(&mut record, &declaration.layers, facts);
+    let limits = probation::declared_limits(&declaration.target);
+    record.probation.declare(&limits, is_pending);
     verdict.not_applied = declaration.not_applied;
     let access_changed = (record.access != facts.record.access)
         .then(|| format!("{}: access: {}", record.name, access::summary(&record.access)));
@@ -414,6 +417,10 @@ fn resume(proposed: &Layers, facts: &ChangeFacts<'_>) -> Transition {
         is_pending,
         is_applied,
     } = apply_allowed(&mut record, proposed, facts);
+    if let Some(pending) = facts.pending {
+        let limits = probation::declared_limits(&pending.record.target);
+        record.probation.declare(&limits, is_pending);
+    }
     let is_written = is_applied || record.before != facts.record.before || !is_pending;
     record.last_applied_ms = facts.now_ms;
     let is_other_reason = facts
@@ -491,6 +498,7 @@ fn alter(layers: Layers, facts: &ChangeFacts<'_>) -> Transition {
     record.was_compacted = facts.evaluation.was_compacted;
     record.last_applied_ms = facts.now_ms;
     note_promise(&mut record, facts);
+    probation::note_change(&mut record, facts, true);
     verdict.in_force = record.layers.in_force();
     let mut events = loss_accepted(&verdict, facts);
     let message = format!("changed by a Kafka client: {}", verdict.message);

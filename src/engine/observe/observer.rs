@@ -204,6 +204,7 @@ impl Observer {
             paused: record.paused && !pending.as_ref().is_some_and(|pending| pending.deletion),
             in_force: record.layers.in_force(),
             pending,
+            probation: record.probation.observed(now_ms),
             readers: self.reports.summary_of(topic, &readers),
             partitions,
             replicas: None,

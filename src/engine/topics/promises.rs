@@ -26,12 +26,14 @@ pub struct PromiseRecord {
 }
 
 impl PromiseRecord {
-    /// The promise on one partition; none on partitions that were added later.
-    pub fn on(&self, partition: i32) -> Option<Promise> {
-        let index = usize::try_from(partition).ok()?;
+    /// The promise on one partition whose slowest reader is at `read_to`; none on partitions that were added later.
+    pub fn on(&self, partition: i32, read_to: i64) -> Option<Promise> {
+        let log_end = *self.log_ends.get(usize::try_from(partition).ok()?)?;
         Some(Promise {
             before: rules(&self.before, partition),
-            covers_to: *self.log_ends.get(index)?,
+            covers_to: log_end,
+            read_to,
+            smaller_from: (log_end < i64::MAX).then_some(log_end),
         })
     }
 
@@ -61,6 +63,38 @@ impl PromiseRecord {
             log_ends: (0..longest)
                 .map(|index| end(&self.log_ends, index).max(end(&other.log_ends, index)))
                 .collect(),
+        }
+    }
+}
+
+/// The limits from before a lowering that is on probation.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct FormerLimits {
+    pub layers: Layers,
+    /// By partition number, the log end offsets from which segments have been smaller; empty if they have not.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub smaller_from: Vec<i64>,
+}
+
+impl FormerLimits {
+    /// What they promise on one partition to a reader at `read_to`. The other settings are those `in_force`.
+    pub fn on(&self, in_force: &Layers, partition: i32, read_to: i64) -> Promise {
+        let (former, in_force) = (rules(&self.layers, partition), rules(in_force, partition));
+        let log_end = usize::try_from(partition)
+            .ok()
+            .and_then(|index| self.smaller_from.get(index));
+        // A partition that was added later has had smaller segments from its start.
+        let smaller_from = log_end.copied().filter(|end| *end < i64::MAX).unwrap_or(0);
+        Promise {
+            before: Rules {
+                delete: in_force.delete,
+                ignore_ahead_ms: in_force.ignore_ahead_ms,
+                ..former
+            },
+            covers_to: i64::MAX,
+            read_to,
+            smaller_from: (!self.smaller_from.is_empty()).then_some(smaller_from),
         }
     }
 }
@@ -100,17 +134,17 @@ mod tests {
     fn a_promise_ends_with_its_headroom_and_says_nothing_of_partitions_that_came_later() {
         let mut record = record();
         record.add_promise(promise(9, 10, 100), 0);
-        assert_eq!(record.promises_on(0, 100).len(), 1);
-        assert_eq!(record.promises_on(0, 100)[0].before.retention_ms, 9);
-        assert!(record.promises_on(1, 100).is_empty());
-        assert!(record.promises_on(0, 101).is_empty() && !record.has_promises(101));
+        assert_eq!(record.promises_on(0, 0, 100).len(), 1);
+        assert_eq!(record.promises_on(0, 0, 100)[0].before.retention_ms, 9);
+        assert!(record.promises_on(1, 0, 100).is_empty());
+        assert!(record.promises_on(0, 0, 101).is_empty() && !record.has_promises(101));
     }
 
     #[test]
     fn what_is_in_force_in_part_is_promised_without_end() {
         let mut record = record();
         record.before = Some(layers(7));
-        let promises = record.promises_on(3, i64::MAX);
+        let promises = record.promises_on(3, 0, i64::MAX);
         assert_eq!(
             (promises[0].before.retention_ms, promises[0].covers_to),
             (7, i64::MAX)
@@ -124,7 +158,7 @@ mod tests {
             record.add_promise(promise(9, 10 + count, 1_000 - count), 0);
         }
         assert_eq!(record.promises.len(), MOST_PROMISES);
-        let merged = record.promises_on(0, 1_000);
+        let merged = record.promises_on(0, 0, 1_000);
         assert_eq!(merged.len(), 1);
         assert!(merged[0].before.retention_ms < 0 && merged[0].covers_to >= 21);
         // Records of before there were promises can be read.

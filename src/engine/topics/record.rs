@@ -6,6 +6,7 @@ use tidemark_core::access::AccessRule;
 use tidemark_core::contract::{
     Acceptances, DeletionPolicy, Owner, ReadersPolicy, TopicPolicy, TrimPolicy, Verdict,
 };
+use tidemark_core::probation::Probation;
 use tidemark_core::retention::Promise;
 use tidemark_log::fs::checkpoints::format_id;
 use tidemark_protocol::creator::Creator;
@@ -13,7 +14,7 @@ use uuid::Uuid;
 
 pub use crate::topics::layers::Layers;
 use crate::topics::promises;
-use crate::topics::promises::PromiseRecord;
+use crate::topics::promises::{FormerLimits, PromiseRecord};
 
 /// How many answered requests are remembered of a topic.
 const REQUESTS_KEPT: usize = 16;
@@ -93,6 +94,9 @@ pub struct TopicRecord {
     /// Records that recent reductions still keep for readers.
     #[serde(default)]
     pub promises: Vec<PromiseRecord>,
+    /// The lowerings of the last eight days. An earlier release drops the field, which ends their probation.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub probation: Probation<FormerLimits>,
     /// When it was created or adopted, ms.
     pub created_ms: i64,
     /// When settings last came into force, ms; -1 if never since creation.
@@ -101,6 +105,10 @@ pub struct TopicRecord {
     /// The last answered requests, the oldest first.
     #[serde(default)]
     pub requests: VecDeque<AnsweredRequest>,
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 fn never() -> i64 {
@@ -146,6 +154,7 @@ impl TopicRecord {
             layers,
             before: None,
             promises: Vec::new(),
+            probation: Probation::default(),
             created_ms: now_ms,
             last_applied_ms: -1,
             requests: VecDeque::new(),
@@ -159,15 +168,18 @@ impl TopicRecord {
         self.before.as_ref().unwrap_or(&self.layers)
     }
 
-    /// The promises on a partition at `now_ms`. While part of a change is in force, the records that the
+    /// The promises at `now_ms` on a partition whose slowest reader is at `read_to`.
+    /// While part of a change is in force, the records that the
     /// settings before it keep are promised without end.
-    pub(crate) fn promises_on(&self, partition: i32, now_ms: i64) -> Vec<Promise> {
+    pub(crate) fn promises_on(&self, partition: i32, read_to: i64, now_ms: i64) -> Vec<Promise> {
         let part_in_force = self.before.as_ref().map(|before| Promise {
             before: promises::rules(before, partition),
             covers_to: i64::MAX,
+            read_to,
+            smaller_from: None,
         });
         let kept = self.promises.iter().filter(|promise| now_ms <= promise.until_ms);
-        kept.filter_map(|promise| promise.on(partition))
+        kept.filter_map(|promise| promise.on(partition, read_to))
             .chain(part_in_force)
             .collect()
     }
@@ -188,7 +200,9 @@ impl TopicRecord {
 
     /// Whether any promise holds at `now_ms`.
     pub(crate) fn has_promises(&self, now_ms: i64) -> bool {
-        self.before.is_some() || self.promises.iter().any(|promise| now_ms <= promise.until_ms)
+        self.before.is_some()
+            || !self.probation.is_empty()
+            || self.promises.iter().any(|promise| now_ms <= promise.until_ms)
     }
 
     /// Adds what a lowering that is applied now owes to readers.

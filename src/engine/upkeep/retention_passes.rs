@@ -4,6 +4,7 @@
 //! promised to readers is compared with each log as it is when its segments are deleted, while no commit
 //! takes effect.
 pub(crate) mod max_age;
+mod probation;
 pub(crate) mod trim;
 pub(crate) mod trim_once;
 
@@ -70,6 +71,7 @@ pub(crate) struct PassState {
     clock_warning: AtomicU64,
     /// When the next pass is due, wall time in ms.
     next_ms: AtomicI64,
+    marks: probation::TopicMarks,
 }
 
 impl PassState {
@@ -118,6 +120,7 @@ impl RetentionPasses {
         let topics = self.catalog.snapshot();
         self.trimmer.topics.retain(&topics);
         self.max_age.topics.retain(&topics);
+        self.state.marks.retain(&topics);
         let mut low = LowHeadroom::default();
         for topic in topics.iter() {
             let is_checked = !unchecked.contains(&topic.record.name);
@@ -125,6 +128,11 @@ impl RetentionPasses {
                 self.metrics.retention_errors.inc();
             }
             let may_delete = is_checked && self.state_check.doubt(topic.record.id).is_none();
+            // First, so that the pass goes by the settings that follow from it.
+            let reviewed = now_ms
+                .filter(|_| may_delete && !topic.record.probation.is_empty())
+                .and_then(|now_ms| self.review_probation(topic, now_ms));
+            let topic = reviewed.as_ref().unwrap_or(topic);
             if may_delete {
                 self.vanished.note_removed();
                 self.retain(topic, now_ms, &mut found);
@@ -162,6 +170,26 @@ impl RetentionPasses {
             self.watch.count_lost(topic, declared, &gone, &moved);
             self.pending.wake(&topic.record.name);
         }
+    }
+
+    /// Tells the guard what a pass finds of a topic on probation, and returns that topic as it is afterwards.
+    fn review_probation(&self, topic: &TopicState, now_ms: i64) -> Option<Arc<TopicState>> {
+        let (record, policy) = (&topic.record, &topic.record.readers);
+        let readers = &counted_readers(self.readers.under(topic, policy, now_ms), policy);
+        let view = self.state.marks.follow(topic, readers, now_ms)?;
+        let pending = record
+            .probation
+            .blocking()
+            .and_then(|_| self.pending.get(&record.name));
+        let declared =
+            pending.map(|pending| record.effective(pending.record.target.layers(&self.config.defaults)));
+        if let Err(refusal) = self
+            .runner
+            .review_probation(record, view.review(readers, declared.as_ref()))
+        {
+            tracing::warn!(topic = record.name, %refusal, "cannot store the probation of a topic; its unread records are kept");
+        }
+        self.catalog.by_id(record.id)
     }
 
     /// The time that the pass uses; `None` while the clock guard lets nothing be deleted.
@@ -244,15 +272,15 @@ impl RetentionPasses {
     ) -> Vec<(i32, &'a Arc<PartitionLog>, Promises)> {
         let policy = &topic.record.readers;
         let readers = counted_readers(self.readers.under(topic, policy, now_ms), policy);
+        let probation = self.state.marks.follow(topic, &readers, now_ms);
         let on = |partition: &i32| {
             let log = topic.log(*partition)?;
             let bounds = log.bounds();
             let slowest = crate::readers::slowest_of(&readers, *partition, bounds.log_start..bounds.log_end);
-            let promises = Promises {
-                promises: topic.record.promises_on(*partition, now_ms),
-                read_to: slowest.map_or(i64::MAX, |(offset, _)| offset),
-            };
-            Some((*partition, log, promises))
+            let read_to = slowest.map_or(i64::MAX, |(offset, _)| offset);
+            let mut promises = topic.record.promises_on(*partition, read_to, now_ms);
+            promises.extend(probation.iter().flat_map(|view| view.promises_on(*partition)));
+            Some((*partition, log, Promises { promises }))
         };
         partitions.iter().filter_map(on).collect()
     }
@@ -292,13 +320,13 @@ impl RetentionPasses {
                         "topic {name} partition {partition}: {}",
                         describe_blocked(future)
                     ));
-                } else if *promises != Promises::NONE && !log.plan_keeping(now_ms, &Promises::NONE).is_empty()
+                } else if let Some(read_to) = promises.promises.iter().map(|promise| promise.read_to).min()
+                    && !log.plan_keeping(now_ms, &Promises::NONE).is_empty()
                 {
                     pass.left = Some("unread".to_owned());
                     pass.message = Some(format!(
-                        "topic {name} partition {partition}: segments past the retention limit are kept, because records from offset {} \
-                         on were unread when retention was lowered",
-                        promises.read_to
+                        "topic {name} partition {partition}: segments past the retention limit are kept, because that limit was \
+                         lowered lately and records from offset {read_to} on are unread"
                     ));
                 }
             }

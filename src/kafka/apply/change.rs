@@ -71,6 +71,8 @@ struct Run<'a, C> {
     member: Member<'a>,
     /// From its check until it is sent.
     permit: Option<Permit>,
+    /// The poll by which it was verified.
+    verified_by: Option<Arc<ClusterState>>,
 }
 
 /// A topic whose settings change.
@@ -119,6 +121,7 @@ impl<C: ClusterClient> Changing<'_, C> {
             polls,
             member: polls.changes.join(),
             permit: None,
+            verified_by: None,
         };
         loop {
             let step = change.next();
@@ -204,7 +207,7 @@ impl<C: ClusterClient> Changing<'_, C> {
             }
             Step::Verify => {
                 return Ok(StepResult::Verified(
-                    Box::pin(self.verify(polls, member, change, record, changed)).await,
+                    Box::pin(self.verify(run, change, record, changed)).await,
                 ));
             }
             Step::RollBack(edits) => {
@@ -219,7 +222,12 @@ impl<C: ClusterClient> Changing<'_, C> {
             }
             Step::ClearIntent => {
                 let end = change.clone().report(&StepResult::Done).next();
-                record.clear_intent(end == Step::Finish(ApplyOutcome::Applied));
+                let is_applied = end == Step::Finish(ApplyOutcome::Applied);
+                // In the same write, so that no crash leaves a lowering without its probation.
+                if let Some(state) = run.verified_by.as_ref().filter(|_| is_applied) {
+                    record.begin_probation(self.topic, change.intent(), state, self.clock.wall_ms());
+                }
+                record.clear_intent(is_applied);
                 self.topics.store(self.topic, record).await?;
             }
         }
@@ -349,8 +357,7 @@ impl<C: ClusterClient> Changing<'_, C> {
 
     async fn verify(
         &self,
-        polls: &SharedPolls,
-        member: &Member<'_>,
+        run: &mut Run<'_, C>,
         change: &Apply,
         record: &TopicRecord,
         changed: &mut Changed,
@@ -365,8 +372,8 @@ impl<C: ClusterClient> Changing<'_, C> {
                 .is_ok_and(|found| found.get(CLEANUP_POLICY) != policy);
         let checked = match &overrides {
             Ok(_) => {
-                member.wait_for_others().await;
-                self.check(polls, CheckedChange::Made(&change.undo()), record)
+                run.member.wait_for_others().await;
+                self.check(run.polls, CheckedChange::Made(&change.undo()), record)
                     .await
             }
             Err(error) => Err(error.clone().into()),
@@ -395,7 +402,7 @@ impl<C: ClusterClient> Changing<'_, C> {
                     Some(lost) => {
                         changed.cause = Some(format!("a reader moved back and lost records: {lost}"))
                     }
-                    None => readers_are_safe = true,
+                    None => (readers_are_safe, run.verified_by) = (true, Some(state)),
                 }
             }
         }

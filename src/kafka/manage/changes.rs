@@ -21,7 +21,7 @@ use super::decide::{
     ChangeAction, DeclaredChange, DeclaredSettings, decide_change, history, recognise_clamp, record_outcome,
 };
 use super::queue::LoweringQueue;
-use super::{describe, drift, history};
+use super::{describe, drift, history, probation};
 use crate::apply::change::Changed;
 use crate::apply::check_result::CheckResult;
 use crate::apply::steps::{Apply, ApplyOutcome};
@@ -221,6 +221,8 @@ impl Changes<'_> {
         });
         let mut verdict = if let Some(blocked) = of_table.as_ref().filter(|decision| !decision.is_allowed()) {
             blocked.verdict()
+        } else if action == ChangeAction::Nothing && record.awaits_raise() {
+            Verdict::queued(format!("{topic}: a reader needs the former limits"))
         } else if let (ChangeAction::Alter, Some(permit)) = (action, raise) {
             Box::pin(self.send_raise(record, &intent, permit)).await?
         } else {
@@ -234,6 +236,16 @@ impl Changes<'_> {
                 && !(verdict.verdict == Outcome::Applied && Box::pin(self.is_empty_now(topic)).await);
         }
         Box::pin(history::remember_blockers(self.cluster, topic, record, &verdict)).await;
+        let is_in_force = matches!(verdict.verdict, Outcome::Applied | Outcome::Unchanged);
+        let settings = (declared.config, &intent.after);
+        Box::pin(probation::note_outcome(
+            self.cluster,
+            topic,
+            record,
+            settings,
+            is_in_force,
+        ))
+        .await?;
         let blocked = record.change.pending().map(|pending| pending.verdict.clone());
         let event = record_outcome(record, declared, &mut verdict, self.cluster.now_ms());
         self.cluster.topics().store(topic, record).await?;

@@ -28,7 +28,7 @@ use crate::write::permit::Permit;
 use crate::{CheckedChange, PlanError};
 
 /// How long a repair waits for the store, or for a check whose fetches a quota holds up. It then goes on without.
-const REPAIR_PATIENCE: Duration = Duration::from_secs(5);
+pub(super) const REPAIR_PATIENCE: Duration = Duration::from_secs(5);
 
 const MAX_NAMED_TOPICS: usize = 20;
 

@@ -11,6 +11,7 @@
 //! | the parts, and the calls of a reconciliation | `reconcile` |
 //! | what all jobs share: who declares a topic, which Topics are valid, the mode, events | `cluster`, `declarations`, `confirmations`, `mode`, `events` |
 //! | changes of settings, their queue, clamps, what stops them late | `changes`, `queue`, `clamp`, `blockers` |
+//! | the readers of a lowering in the days after it | `probation` |
 //! | deletion | `deletion` |
 //! | what others have changed | `drift` |
 //! | trim and `maxAge` | `trimming`, over `trimmer` and `age_watch` |
@@ -43,6 +44,7 @@ mod observed;
 mod observer;
 pub mod once;
 mod poller;
+mod probation;
 mod publisher;
 mod queue;
 mod reader_events;

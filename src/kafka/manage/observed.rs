@@ -99,6 +99,12 @@ pub async fn observed(
         },
         unmanaged: unmanaged(&settings, record),
         pending: record.change.pending().cloned(),
+        // A poll ends it when its time is over.
+        probation: record
+            .remembered
+            .probation
+            .as_ref()
+            .and_then(|probation| probation.observed(i64::MIN)),
         partitions: partitions.collect(),
         replicas: planned::replicas(metadata),
         readers: surveyed_readers(client, state, topic, &record.policy.readers),

@@ -1,4 +1,4 @@
-//! The steps of a poll. Repairs come first, because a retention pass may begin at any moment; then positions are
+//! The steps of a poll. Repairs and probations come first, because a retention pass may begin at any moment; then positions are
 //! stored, pending changes resumed, readers measured, and topics trimmed.
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,6 +12,7 @@ use super::changes::Changes;
 use super::cluster::Cluster;
 use super::declarations::PolledTopics;
 use super::observed::surveyed_readers;
+use super::probation::Probations;
 use super::queue::MAX_CONCURRENT_CHANGES;
 use super::reader_events::ReaderEvents;
 use super::trimming::TrimController;
@@ -86,7 +87,12 @@ impl Poller<'_> {
             &now.state,
         ))
         .await;
-        let has_repaired = Box::pin(self.repair_all(&topics, &now)).await;
+        let mut has_repaired = Box::pin(self.repair_all(&topics, &now)).await;
+        let probations = Probations {
+            changes: self.changes,
+            now: &now,
+        };
+        has_repaired |= Box::pin(probations.poll(&topics)).await;
         Box::pin(history::take_poll(self.cluster, &topics, &now, start.wall_ms)).await;
         Box::pin(history::store(self.cluster, &topics)).await;
         self.cluster.publish_after_poll();

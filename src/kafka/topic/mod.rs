@@ -1,5 +1,6 @@
 //! All that the manager knows of one topic, and what may happen to it next. Only `store` does I/O.
 pub(crate) mod change;
+mod probation;
 pub(crate) mod record;
 pub(crate) mod reported;
 pub(crate) mod settings;

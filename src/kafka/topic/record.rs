@@ -3,7 +3,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tidemark_core::contract::{
-    DesiredTopic, Owner, PendingChange, ReadersPolicy, SettingChange, TopicPolicy, Verdict,
+    DesiredTopic, OnLoss, Owner, PendingChange, ReadersPolicy, SettingChange, TopicPolicy, Verdict,
 };
 use tidemark_core::keys::effects::{LIMIT_KEYS, decide_alike, is_deciding, keeps_as_long};
 use tidemark_core::origin::Origin;
@@ -12,6 +12,7 @@ use tidemark_core::settings::{Overrides, shared};
 use tidemark_core::write_intent::WriteIntent;
 
 use super::change::{Change, Phase};
+use crate::probation::watch::RAISE_MS;
 
 /// Which resource a topic belongs to.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -171,6 +172,9 @@ impl TopicRecord {
         self.remembered.min_age_ms = desired.readers.min_age_ms;
         self.remembered.deletion_awaits_reader = false;
         self.remembered
+            .probation
+            .take_if(|_| desired.readers.on_loss == OnLoss::Allow);
+        self.remembered
             .acceptances
             .declare(desired.accept_loss.as_deref());
     }
@@ -183,6 +187,7 @@ impl TopicRecord {
         debug_assert!(self.former_owner().is_none(), "{self:?}");
         self.own(config);
         self.remembered.acceptances.spend();
+        self.remembered.probation = None;
         (self.remembered.was_compacted, self.remembered.declared_topic_id) = (false, None);
         (self.change, self.last_applied_ms) = (Change::default(), Some(now_ms));
     }
@@ -226,7 +231,12 @@ impl TopicRecord {
 
     /// The guard's settings for the change that is being checked.
     pub(crate) fn readers_for_check(&self) -> ReadersPolicy {
-        self.policy.readers.with_history(self.change.history)
+        let mut policy = self.policy.readers.with_history(self.change.history.clone());
+        if policy.history.failed_probation.is_some() {
+            // Under a shorter margin than that of the probation, the change would pass at once and fail again.
+            policy.headroom_ms = policy.headroom_ms.map(|ms| ms.max(2 * RAISE_MS));
+        }
+        policy
     }
 
     /// Whether an acceptance covers the request with this id, which is that of the declared settings.
@@ -257,7 +267,7 @@ impl TopicRecord {
 
     /// Whether limits of a clamp are in force that nothing adjusts any more.
     pub(crate) fn has_stale_clamp(&self) -> bool {
-        let is_adjusted = matches!(self.change.phase, Phase::Clamped(_));
+        let is_adjusted = matches!(self.change.phase, Phase::Clamped(_)) || self.follows_failure();
         self.change.clamp.is_some() && !is_adjusted && !(self.paused && self.owner().is_some())
     }
 

@@ -20,6 +20,7 @@ use crate::memory::published::OwnKnowledge;
 use crate::observe::groups::ClusterGroups;
 use crate::observe::state::{ClusterState, Polled};
 use crate::observe::truncation::GoneCommits;
+use crate::probation::watch::ProbationWatch;
 use crate::register::{Register, RegisterWriter};
 use crate::trim::TrimCounters;
 use crate::trim::memory::TrimMemory;
@@ -53,6 +54,7 @@ pub(crate) struct ObservedSinceCreation {
     id: Option<Uuid>,
     pub ages: Option<Box<TopicAges>>,
     pub trim: Option<Box<TrimMemory>>,
+    pub probation: Option<Box<ProbationWatch>>,
 }
 
 impl TopicState {
@@ -131,7 +133,7 @@ impl TopicState {
     fn is_vacant(&self) -> bool {
         matches!(self, Self {
             record: None, kafka_topic: None, settings: None, readers: None, cached: None, trim_counters: None, last_poll: None,
-            observed: ObservedSinceCreation { ages: None, trim: None, id: _ }, trim_and_max_age: None, verdict: None, turn,
+            observed: ObservedSinceCreation { ages: None, trim: None, probation: None, id: _ }, trim_and_max_age: None, verdict: None, turn,
         } if turn.strong_count() == 0)
     }
 }

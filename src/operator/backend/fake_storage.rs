@@ -322,6 +322,7 @@ fn observed(name: &str, id: &str, desired: &DesiredTopic) -> ObservedTopic {
         deletion_delay_ms: desired.deletion_delay_ms,
         deletion_due_ms: None,
         paused: false,
+        probation: None,
         in_force: in_force(desired),
         pending: None,
         partitions: vec![partition_of(0)],

@@ -78,6 +78,9 @@ pub struct TopicStatus {
     /// The pending change, and who would lose records by it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plan: Option<StatusPlan>,
+    /// For eight days after a lowering, the former limits still keep what its readers have not read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub probation: Option<StatusProbation>,
     /// Readers of the topic. Updated together with the rest of the status; for live figures see the metrics.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub readers: Option<StatusReaders>,
@@ -132,6 +135,23 @@ pub struct StatusPartitionValues {
     pub partition: i32,
     /// The settings that differ from the topic's.
     pub config: BTreeMap<String, String>,
+}
+
+/// The probation of a lowering.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct StatusProbation {
+    /// When the probation ends; absent while the lowering is blocked again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::date_time")]
+    pub until: Option<String>,
+    /// How often a reader has needed the former limits since the limits were last edited.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub failures: i32,
+    /// After the second failure, until when the change stays blocked if its readers keep within it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::date_time")]
+    pub blocked_until: Option<String>,
 }
 
 /// A pending change.

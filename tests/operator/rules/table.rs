@@ -74,6 +74,7 @@ pub fn row(rule: Rule) -> (Scene, [Cell; 3]) {
             Scene { config: json!({"cleanup.policy": "compact"}), ..setting("cleanup.policy", json!("delete")) },
             [Blocks("the latest value"), Blocks("the keys of a table"), NotApplicable("whoever deletes a table means all of its keys")],
         ),
+        Rule::Probation => (calm, of_limits(ShownBy("tests/simulation/probation.rs"))),
         Rule::Readers => (
             Scene { positions: vec![("billing", 0)], ..calm },
             [Blocks("billing"), Warns("for group billing"), Blocks("billing")],

@@ -127,6 +127,9 @@ fn last_lines(output: &PlanOutput, caveats: &[String], layout: Layout) -> String
     for remark in &output.remarks {
         text.push_str(&layout.line("", &format!("{}.", text::escaped(remark))));
     }
+    if let Some(sentence) = planned::probation(planned) {
+        text.push_str(&layout.line("", &sentence));
+    }
     if !output.pinning.is_empty() {
         text.push_str(&layout.line("", PINNING));
         // Not wrapped, so that they can be copied.

@@ -7,6 +7,7 @@ mod keyless;
 mod min_age;
 pub(super) mod min_age_weakened;
 mod no_effect;
+mod probation;
 mod raise_kept;
 pub(super) mod readers;
 pub(super) mod seconds;
@@ -47,6 +48,8 @@ rules! {
     Unknown => unknown;
     /// A compacted topic keeps the latest value of every key.
     Compacted => compacted;
+    /// A lowering that a reader could not keep within is not simply applied again.
+    Probation => probation;
     /// No counted reader loses a record.
     Readers => readers;
     /// Nothing that is kept for its age goes while the wall clock is in doubt.

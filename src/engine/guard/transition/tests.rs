@@ -266,8 +266,7 @@ impl Model {
 
     fn pass(&mut self) {
         let promises = Promises {
-            promises: self.record.promises_on(0, self.now_ms),
-            read_to: self.position,
+            promises: self.record.promises_on(0, self.position, self.now_ms),
         };
         let plan = self.plan(&Self::rules(&self.record.layers), &promises);
         for owed in self.owed.iter().filter(|owed| self.now_ms <= owed.until_ms) {

@@ -1,7 +1,7 @@
 //! The steps of a clamped change (`onLoss: Clamp`), and the limits that return when it ends.
 use tidemark_core::contract::Verdict;
 use tidemark_core::keys::RETENTION_MS;
-use tidemark_core::keys::effects::{LIMIT_KEYS, rank};
+use tidemark_core::keys::effects::{LIMIT_KEYS, limits, rank};
 use tidemark_core::settings::Overrides;
 use tidemark_core::write_intent::WriteIntent;
 
@@ -151,11 +151,14 @@ pub(crate) fn decide_clamp(facts: ClampFacts<'_>) -> Vec<Overrides> {
     steps
 }
 
-/// The overrides that a clamped change may leave between two values.
-fn limits(overrides: &Overrides) -> Overrides {
-    let mut limits = overrides.clone();
-    limits.retain(|key, _| LIMIT_KEYS.contains(&key.as_str()));
-    limits
+/// The `retention.ms` that follows `present_ms` after a failed probation, where readers need `least_ms`; `None` if only
+/// the former limit will do. It never falls, and it always has the mark, so it is never the declared limit.
+pub(crate) fn raise_after_failure(former: &FormerLimits, present_ms: i64, least_ms: i64) -> Option<i64> {
+    if is_clamp(present_ms) && least_ms <= present_ms {
+        return Some(present_ms);
+    }
+    let needed_ms = marked(least_ms.max(present_ms).saturating_add(STEP_INTERVAL_MS));
+    (needed_ms < former.most_ms).then_some(needed_ms)
 }
 
 /// A `retention.ms`; the greatest number for no limit.

@@ -9,7 +9,7 @@ use tidemark_core::origin::Origin;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 
-pub(crate) use self::clamp::{ClampFacts, FormerLimits, decide_clamp, recognise_clamp};
+pub(crate) use self::clamp::{ClampFacts, FormerLimits, decide_clamp, raise_after_failure, recognise_clamp};
 use crate::topic::change::Phase;
 use crate::topic::record::TopicRecord;
 use crate::topic::settings::CompetingWriter;
@@ -78,6 +78,7 @@ pub fn history(record: &TopicRecord, declared: DeclaredSettings<'_>, present: &O
         sets_back: Origin::of_request(declared.request_id).is_repair()
             && differing.any(|(key, _)| is_deciding(key)),
         accepts_loss: record.accepts_loss(declared.request_id),
+        failed_probation: record.failed_probation(declared.config),
     }
 }
 

@@ -1,0 +1,75 @@
+//! A lowering whose probation has failed waits for its reader. After a second failure it also waits until its readers
+//! have kept within it for as long as a probation lasts.
+use crate::contract::{Outcome, ProbationFailure, ReaderNeed, ReadersPolicy, Remedy, SafeLimit};
+use crate::decision::Facts;
+use crate::decision::finding::{Finding, Findings};
+use crate::decision::subject::subject;
+use crate::keys::{RETENTION_BYTES, RETENTION_MS};
+use crate::reason::Reason;
+use crate::retention::STOPPED_MARGIN_MS;
+use crate::telemetry::text;
+use crate::units::{DAY_MS, HOUR_MS, about_bytes, rounded_up, show_duration_ms};
+
+pub(super) fn check(facts: &Facts, _: &Findings) -> Option<Finding> {
+    let failure = facts.policy.history.failed_probation.as_deref()?;
+    facts.alteration().filter(|one| one.lowers && !one.is_made)?;
+    let is_behind = facts.ruling_on_readers() == (Outcome::Refused, Reason::SlowReader);
+    let mut losses = facts.readers.impact.losses.iter();
+    let awaits_reader = is_behind && losses.any(|loss| **loss.name == *failure.need.name);
+    if !awaits_reader && failure.blocked_until_ms.is_none() {
+        return None;
+    }
+    let finding = Finding::blocks(Reason::SlowReader, &subject(facts), &cause(failure));
+    let limits = sufficient(&failure.need, &facts.policy);
+    Some(if limits.is_empty() {
+        finding
+    } else {
+        finding.with_remedy(Remedy::RaiseForReader { limits })
+    })
+}
+
+fn cause(failure: &ProbationFailure) -> String {
+    let ReaderNeed {
+        kind,
+        name,
+        ms,
+        bytes,
+    } = &failure.need;
+    let figures = [
+        ms.map(|ms| format!("its unread records for at least {}", show_duration_ms(ms))),
+        bytes.map(|bytes| format!("room for about {} of unread records", about_bytes(bytes))),
+    ];
+    let mut needed = Vec::from_iter(figures.into_iter().flatten()).join(" and ");
+    if needed.is_empty() {
+        "the former limits".clone_into(&mut needed);
+    }
+    let release = match failure.blocked_until_ms {
+        None => "the change goes in again when that reader has caught up".to_owned(),
+        Some(until_ms) => format!(
+            "it has failed {} times, so it stays blocked until {}, if its readers keep within it",
+            failure.count,
+            text::time(until_ms)
+        ),
+    };
+    format!(
+        "during its probation, {} needed {needed}; {release}",
+        kind.named(name)
+    )
+}
+
+/// Limits that cover a need. The check adds the safety margin of a stopped reader, and a need is rounded down.
+fn sufficient(need: &ReaderNeed, policy: &ReadersPolicy) -> Vec<SafeLimit> {
+    let margin_ms = policy.headroom_ms.unwrap_or(STOPPED_MARGIN_MS);
+    let by_age = need.ms.map(|ms| {
+        let ms = ms.saturating_add(ms.min(HOUR_MS)).saturating_add(margin_ms);
+        let unit_ms = if ms > DAY_MS { DAY_MS } else { HOUR_MS };
+        (RETENTION_MS, rounded_up(ms, unit_ms))
+    });
+    let by_size = need.bytes.map(|bytes| (RETENTION_BYTES, bytes.saturating_mul(4)));
+    let limits = by_age.into_iter().chain(by_size);
+    Vec::from_iter(limits.map(|(key, value)| SafeLimit {
+        key: key.to_owned(),
+        partition: None,
+        value,
+    }))
+}
