@@ -21,6 +21,8 @@ pub const ORDERS: usize = 0;
 pub const TAIL: &str = "console-consumer-1";
 /// The partitions of a topic, unless it begins with one.
 pub const PARTITIONS: usize = 2;
+/// The groups of a history. They have different coordinators.
+pub const GROUPS: [&str; 2] = ["billing", "audit"];
 pub const BROKERS: [i32; 3] = [1, 2, 3];
 /// The partitions of `__consumer_offsets`.
 pub const COORDINATORS: usize = 2;
@@ -488,7 +490,7 @@ impl Cluster {
     }
 
     /// The acting leader of a partition, and the limits that it has heard of.
-    fn leader_with_limits(&self, partition: Partition) -> Option<(Term, Limits)> {
+    pub(crate) fn leader_with_limits(&self, partition: Partition) -> Option<(Term, Limits)> {
         let term = self.acting_leader(partition)?;
         Some((term, self.broker(term.leader).image.limits(partition.topic)?))
     }

@@ -41,7 +41,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
-use tidemark_core::contract::{DeletionPolicy, EventKind, Verdict};
+use tidemark_core::contract::{DeletionPolicy, EventKind, OnLoss, Verdict};
 pub use tidemark_core::telemetry::defences::Defence;
 use tidemark_core::telemetry::exposition::Exposition;
 use tidemark_operator::preview::{self, ManifestChange};
@@ -334,6 +334,13 @@ impl Simulation {
         world.longest_min_age_days = world
             .longest_min_age_days
             .max(resource.last_valid.min_age_days.unwrap_or(0));
+        let is_ended = resource.topic.is_paused() || resource.topic.metadata.deletion_timestamp.is_some();
+        if is_ended || spec.is_some_and(|spec| spec.on_loss == Some(OnLoss::Allow)) {
+            world.ledgers[topic].end_probations();
+        }
+        if let Some(group) = spec.and_then(|spec| spec.ignored) {
+            world.ledgers[topic].release_from_probation(group);
+        }
         world.ledgers[topic].redeclare();
         world.ledgers[topic].require(spec.and_then(|spec| spec.required));
         if let Some(declared) = declared {

@@ -12,16 +12,16 @@ use tidemark_operator::resource::topic::Topic;
 use uuid::Uuid;
 
 use crate::cluster::{
-    BEGIN_MS, Cluster, Commit, Groups, OFFSETS_RETENTION_MS, PARTITIONS, Partition, TOPICS, coordinator_of,
-    partitions,
+    BEGIN_MS, Cluster, Commit, GROUPS, Groups, OFFSETS_RETENTION_MS, PARTITIONS, Partition, TOPICS,
+    coordinator_of, partitions,
 };
 use crate::expiry::Membership;
 use crate::faults::Network;
 use crate::hidden::HiddenReaders;
 use crate::ledger::{Checked, Ledger, Totals, Violation};
-use crate::log::{DAY_MS, RETENTION_MS};
+use crate::log::{DAY_MS, Limits, RETENTION_MS};
 use crate::process::ProcessFacts;
-use crate::spec::{Rule, Spec};
+use crate::spec::{Rule, Spec, Terms};
 
 pub type Shared = Arc<parking_lot::Mutex<World>>;
 
@@ -313,6 +313,56 @@ impl World {
         }
     }
 
+    /// The same after a calm minute, in which a manager has had time to bring former limits back.
+    pub fn watched_pass(&mut self) {
+        for partition in (0..TOPICS.len()).flat_map(partitions) {
+            if let Some((term, limits)) = self.cluster.leader_with_limits(partition) {
+                let (log, now_ms) = (self.cluster.log(partition), self.now_ms());
+                let kept_under = |limits| log.kept_by_pass(term.leader, limits, now_ms);
+                let ledger = &self.ledgers[partition.topic];
+                let checked = ledger.check_probation((partition.number, log), limits, kept_under, now_ms);
+                self.check(partition.topic, checked);
+            }
+        }
+        self.pass();
+    }
+
+    /// A manager has lowered the `former` limits of a topic under any of these `terms`.
+    pub(crate) fn begin_probation(&mut self, topic: usize, former: Limits, terms: &[Terms]) {
+        let is_declared = self.resources[topic].as_ref().and_then(|resource| resource.spec);
+        let terms = Vec::from_iter(
+            terms
+                .iter()
+                .copied()
+                .chain(is_declared.map(|spec| spec.under(self.rule, topic))),
+        );
+        if is_declared.is_none() || !former.deletes {
+            return;
+        }
+        let mut read_to = BTreeMap::new();
+        for group in GROUPS
+            .into_iter()
+            .filter(|group| terms.iter().all(|terms| terms.protects(group)))
+        {
+            let commits = self.cluster.commits_of(group).into_iter().flatten();
+            // A commit that has come since the check may be the first of its group.
+            let is_checked = |at_ms: i64| at_ms < self.now_ms();
+            for (partition, commit) in
+                commits.filter(|(on, commit)| on.topic == topic && is_checked(commit.at_ms))
+            {
+                let next = commit.offset + self.read_ahead(group);
+                if next <= self.cluster.log(*partition).end() {
+                    read_to.insert(
+                        (group.into(), partition.number),
+                        self.cluster.serial_at(*partition, next),
+                    );
+                }
+            }
+        }
+        let now_ms = self.now_ms();
+        self.ledgers[topic].begin_probation(former, read_to, now_ms);
+    }
+
     pub(crate) fn move_start(&mut self, partition: Partition, offset: i64, author: Option<usize>) {
         let (log, now_ms) = (self.cluster.log(partition), self.now_ms());
         if offset > log.start {
@@ -336,6 +386,7 @@ impl World {
                 "another client sets {key} of {} to {value}",
                 TOPICS[topic]
             ));
+            self.ledgers[topic].end_probations();
             self.set_overrides(topic, overrides, None);
         }
     }
@@ -432,6 +483,7 @@ impl World {
         // A topic that no Topic declares is not guarded.
         if managed.as_ref().is_none_or(|managed| managed.owner.is_none()) {
             self.ledgers[topic].forgive();
+            self.ledgers[topic].end_probations();
         }
         if managed
             .as_ref()
@@ -475,6 +527,7 @@ impl World {
         self.processes[self.leader].clock_set_ms = self.now_ms();
         self.processes[self.leader].ahead_ms = ahead_ms;
         self.ledgers.iter_mut().for_each(Ledger::redeclare);
+        self.ledgers.iter_mut().for_each(Ledger::end_probations);
     }
 
     /// The manager asks this broker for metadata from now on.

@@ -381,6 +381,15 @@ pub fn arrive(
                     world.ledgers[topic].declare(terms);
                 }
             }
+            let is_command = facts.is_command;
+            let terms = in_flight
+                .checked_ms
+                .map(|checked_ms| facts.topics[topic].terms_since(checked_ms));
+            if is_command || author.is_none() {
+                world.ledgers[topic].end_probations();
+            } else if let Some(terms) = terms {
+                world.begin_probation(topic, defaults.with(&present.overrides), &terms);
+            }
             world.set_overrides(topic, after, author.filter(|_| !in_flight.loses_response));
             if let Some(owed) = owed {
                 let shared = Arc::clone(shared);

@@ -106,6 +106,12 @@ fn without_the_lock_trim_takes_the_record_that_a_lowering_rests_on() {
     is_caught(Defence::TrimLock, &troubles, Breach::LoweredBehindReader, 198);
 }
 
+#[test]
+fn without_probation_a_reader_that_pauses_loses_records_to_a_lowering() {
+    is_caught(Defence::Probation, &[Step::Nights], Breach::LostOnProbation, 1);
+    is_caught(Defence::Probation, &[Step::Bursts], Breach::LostOnProbation, 1);
+}
+
 /// Too rare for a random search. Another client raises further after each request in turn, and Tidemark is then held up.
 #[test]
 fn without_the_last_read_a_raise_overwrites_a_higher_value() {

@@ -35,6 +35,8 @@ mod outages;
 mod outdated_reads;
 mod outside;
 mod power_loss;
+mod probation;
+mod probation_on_engine;
 mod purges;
 mod races;
 mod returning;

@@ -33,7 +33,7 @@ pub use self::manifest::Manifest;
 pub use self::pod::Pod;
 pub use self::steps::{Place, Step, Stop, draw};
 use crate::ledger::Checked;
-use crate::{Outcome, Setup};
+use crate::{Defence, Outcome, Setup};
 
 const TOPIC: &str = "orders";
 /// The name of the last group shows that it is a throw-away one.
@@ -64,6 +64,7 @@ pub fn scene(steps: &[Step]) -> Outcome {
 }
 
 fn play_steps(setup: Setup, steps: &[Step], steps_per_restart: [u64; 2]) -> Outcome {
+    Defence::remove_only(setup.without);
     let mut random = Random::seeded(setup.seed).fork();
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()

@@ -2,7 +2,8 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use tidemark_core::contract::EngineEvent;
+use tidemark_core::contract::{EngineEvent, ObservedTopic};
+use tidemark_core::storage::Storage as _;
 use tidemark_core::telemetry::clock::Clock as _;
 use tidemark_log::open_log::Durability;
 use tidemark_operator::resource::topic::Topic;
@@ -42,6 +43,11 @@ impl Pod {
     /// Returns `None` once it is deleted and has no finalizer.
     pub fn topic(&self) -> Option<&Topic> {
         (!self.resource.is_gone()).then_some(&self.resource.topic)
+    }
+
+    /// The topic as the engine shows it.
+    pub async fn observe(&self) -> ObservedTopic {
+        self.sidecar.control.observe(super::TOPIC).await.unwrap().unwrap()
     }
 
     pub async fn edit(&mut self, manifest: &Manifest) {

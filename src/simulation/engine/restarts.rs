@@ -31,6 +31,8 @@ pub(super) enum IntendedDifference {
     NoGap,
     /// When the commits of a job last advanced is not stored, so a start goes by the time of its last commit.
     JobProgress,
+    /// How far a reader on probation has ever read is stored only once a pass has found it further back.
+    ReadMarks,
 }
 
 /// What is compared.
@@ -122,6 +124,8 @@ pub(super) struct Volatile {
     pub has_append_rate: bool,
     /// Whether the safety margin of a reader has depended on what the engine had seen of its commits.
     pub has_doubtful_job: bool,
+    /// Whether a reader on probation is further back than it has been.
+    pub has_rewound_reader: bool,
     /// The partitions and offsets at which a pass has closed an idle segment, also in earlier steps.
     pub idle_rolls: BTreeSet<(usize, i64)>,
     /// Whether a pending `segment.ms` would close an idle segment that expires within the safety margin.
@@ -148,6 +152,7 @@ impl Volatile {
             ),
             (self.gaps != other.gaps, IntendedDifference::NoGap),
             (self.has_doubtful_job, IntendedDifference::JobProgress),
+            (self.has_rewound_reader, IntendedDifference::ReadMarks),
         ];
         causes
             .into_iter()

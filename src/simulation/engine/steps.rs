@@ -95,6 +95,8 @@ enum Trouble {
     ShortWait,
     /// Two weeks pass without an edit, in which only one group reads.
     QuietWeeks,
+    /// A limit is edited just after all groups have run, and then one runs only once a day, after a burst of records.
+    Nights,
     RestartEngine,
     PowerLoss,
     FailedFlush,
@@ -103,7 +105,7 @@ enum Trouble {
     KillOperator,
 }
 
-const TROUBLES: [Trouble; 18] = {
+const TROUBLES: [Trouble; 19] = {
     use Trouble::*;
     [
         Replay,
@@ -117,6 +119,7 @@ const TROUBLES: [Trouble; 18] = {
         DeleteResource,
         ShortWait,
         QuietWeeks,
+        Nights,
         RestartEngine,
         PowerLoss,
         PowerLoss,
@@ -271,6 +274,19 @@ impl Team {
         self.steps.push(Step::Produce { partition, ages_ms });
     }
 
+    fn run_nightly(&mut self, group: &'static str, partition: usize) {
+        self.steps
+            .extend(self.groups.iter().map(|group| Step::CommitAll(group, 100)));
+        self.declare(&[Edit::Limit, Edit::Limit]);
+        for _ in 0..3 {
+            let ages_ms = vec![0; self.random.pick(&[1, 2, 6])];
+            self.steps.push(Step::Produce { partition, ages_ms });
+            let days = self.random.pick(&[1, 1, 3]);
+            self.wait(days * DAY_MS);
+            self.steps.push(Step::CommitAll(group, 100));
+        }
+    }
+
     fn cause(&mut self, trouble: Trouble) {
         let (group, place) = (self.random.pick(self.groups), self.place());
         let random = &mut self.random;
@@ -307,6 +323,7 @@ impl Team {
                 }
                 return;
             }
+            Trouble::Nights => return self.run_nightly(group, place.partition),
             Trouble::RestartEngine => Step::RestartEngine(random.pick(&[Stop::Clean, Stop::Crash])),
             Trouble::PowerLoss => return self.lose_power(group, place.partition),
             Trouble::FailedFlush => {

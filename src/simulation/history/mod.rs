@@ -2,6 +2,7 @@
 mod absences;
 mod manifests;
 mod prediction;
+mod probation;
 mod settling;
 mod steps;
 
@@ -14,11 +15,9 @@ use tokio_util::task::AbortOnDropHandle;
 
 use self::absences::WayOut;
 pub use self::steps::Step;
-use crate::cluster::{PARTITIONS, Partition, partitions};
+use crate::cluster::{GROUPS, PARTITIONS, Partition, partitions};
 use crate::{Membership, Moment, Outcome, Setup, Simulation, Spec};
 
-/// They have different coordinators.
-const GROUPS: [&str; 2] = ["billing", "audit"];
 /// A group whose name shows that it has only had a look.
 const THROW_AWAY_GROUP: &str = "console-consumer-2";
 const STEPS: usize = 30;
@@ -103,6 +102,8 @@ const TROUBLES: &[Step] = {
         SpoilRead,
         SpoilWrite,
         AddPartition,
+        Nights,
+        Bursts,
     ]
 };
 

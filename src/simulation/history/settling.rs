@@ -133,6 +133,17 @@ impl Team<'_> {
             && ready.is_some_and(|(reason, _)| reason == "NoReadersKnown")
     }
 
+    /// Such a change stays blocked for eight days, unless it is edited.
+    fn has_failed_twice(&self, topic: usize) -> bool {
+        let world = self.simulation.world();
+        let probation = world.stored[topic]
+            .as_ref()
+            .and_then(|stored| stored.remembered.probation.as_ref());
+        probation
+            .and_then(|one| one.blocking())
+            .is_some_and(|failure| failure.count > 1)
+    }
+
     fn is_drift_kept_under_allow(&self, topic: usize) -> bool {
         self.simulation.world().stored[topic]
             .as_ref()
@@ -220,6 +231,7 @@ impl Team<'_> {
         let stays = match reason("Ready").as_deref() {
             // A group whose loss is accepted never catches up.
             Some("RaiseKept") => may_be_table || self.way_out == Some(WayOut::AcceptLoss),
+            Some("SlowReader") if self.has_failed_twice(topic) => true,
             Some("SlowReader" | "CompactedData") => self.is_drift_kept_under_allow(topic),
             _ => false,
         };

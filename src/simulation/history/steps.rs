@@ -107,6 +107,10 @@ pub enum Step {
     SpoilWrite,
     /// The topic gets its second partition, with old records that only one group reads. Such a history begins with one.
     AddPartition,
+    /// A group runs only now and then after a lowering of `retention.ms`.
+    Nights,
+    /// Loads come in bursts after a lowering of `retention.bytes`.
+    Bursts,
 }
 
 /// What a step is about. It uses what it needs.
@@ -168,6 +172,7 @@ impl Team<'_> {
                 self.until_some_requests(15).await;
                 self.simulation.world().alter(topic, 70);
             }
+            Step::Nights | Step::Bursts => self.pause_between_runs(step, target).await,
             Step::Uncompact => self.uncompact(topic).await,
             Step::AddPartition => self.add_partition(target).await,
             Step::Rename => self.rename(topic).await,

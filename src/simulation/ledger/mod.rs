@@ -6,6 +6,7 @@
 mod alterations;
 mod deletions;
 mod positions;
+mod probation;
 mod readers;
 mod repeats;
 mod reports;
@@ -49,6 +50,8 @@ pub enum Breach {
     NotRolledBack,
     /// A clamp has reached an unread record within the time for which it holds without Tidemark.
     ClampRanOut,
+    /// A pass has deleted an unread record that the limits from before a lowering of the last eight days keep.
+    LostOnProbation,
     BelowMinAge,
     WithoutReader,
     RaiseSetBack,
@@ -164,6 +167,7 @@ pub(crate) struct Ledger {
     /// Whether a manager has removed `compact` from a table, which has had records and no limit ever since.
     /// A removal by another client does not count ("Forgotten compaction").
     was_table: bool,
+    probations: Vec<probation::Probation>,
     reports: Reports,
 }
 
@@ -273,6 +277,7 @@ impl Ledger {
 
     /// The topic is gone.
     pub fn end_topic(&mut self, logs: &TopicLogs, is_ours: bool, now_ms: i64) {
+        self.end_probations();
         let positions = std::mem::take(&mut self.positions);
         self.reports.end_topic(&positions, logs, is_ours, now_ms);
         (self.ended_ms, self.owner, self.was_table, self.exists) = (now_ms, None, false, false);
@@ -293,6 +298,7 @@ impl Ledger {
 
     /// `group` commits `offset`, and so has read the records of a partition below the serial number `next`.
     pub fn commit(&mut self, group: &Arc<str>, partition: usize, (offset, next): (i64, u64), now_ms: i64) {
+        self.note_read(group, partition, next);
         self.positions[partition].commit(group, (offset, next), now_ms);
         self.positions
             .iter_mut()
@@ -329,6 +335,7 @@ impl Ledger {
             }
         }
         self.reports.remove_group(group, now_ms);
+        self.release_from_probation(group);
     }
 
     pub fn end_trim(&mut self) {
@@ -360,6 +367,7 @@ impl Ledger {
     ) {
         self.positions[partition].cut(last_kept, beyond, now_ms);
         self.reports.cut(partition, now_ms);
+        self.end_probations();
         self.cut_ms[partition] = now_ms;
         self.was_table &= last_kept.is_some();
     }

@@ -67,6 +67,7 @@ impl Ledger {
         resource: Option<&Resource>,
         found: ObservedTopic,
     ) -> Result<bool, Violation> {
+        let has_need = actor == Actor::Pass && self.note_need();
         let (now_ms, topic) = (self.now_ms, self.topic_mut());
         let before = std::mem::replace(&mut topic.observed, found);
         let found = &topic.observed;
@@ -81,7 +82,15 @@ impl Ledger {
         };
         let is_as_asked = asked.as_ref().is_some_and(|asked| asked.limits() == in_force);
         let is_redeclared = declared(&before) != declared(found);
-        let is_kept = !is_redeclared && (was_pending == is_pending || (is_pending.is_none() && is_as_asked));
+        let has_risen = topic
+            .former
+            .iter()
+            .zip(in_force)
+            .all(|(former, now)| !now.is_below(*former));
+        let goes_back = has_need && has_risen && topic.failure().is_some();
+        let is_blocked_again = goes_back && was_pending.is_none();
+        let is_kept = !is_redeclared
+            && (was_pending == is_pending || is_blocked_again || (is_pending.is_none() && is_as_asked));
         ensure(
             is_kept || actor == Actor::Operator,
             Breach::Forgotten,
@@ -111,6 +120,9 @@ impl Ledger {
         }
         if was_pending.is_some() && is_pending.is_some() && topic.was_compacted {
             accept_later_rolls(&mut topic.former, &in_force);
+        }
+        if goes_back {
+            topic.former = in_force;
         }
         match pending_config(found).filter(|_| actor != Actor::Client) {
             _ if in_force == topic.former => {}
@@ -195,6 +207,7 @@ impl Ledger {
                 ends: topic.logs.iter().map(Log::end).collect(),
                 is_binding,
             });
+            self.begin_probation(former);
         }
         Ok(())
     }
@@ -248,7 +261,7 @@ impl Ledger {
             self.objections(change, Possible),
         );
         // Another client's raise is never set back in part, or at a loss.
-        let on_loss = if topic.has_drifted {
+        let on_loss = if topic.has_drifted || topic.failure().is_some() {
             OnLoss::Refuse
         } else {
             self.policy().on_loss
@@ -265,6 +278,7 @@ impl Ledger {
             format_args!("{JOB} blocks the change and is not remembered"),
         )?;
         let is_founded = match verdict.reason {
+            Reason::SlowReader if self.has_failed_twice() => true,
             Reason::RaiseKept => topic.has_drifted,
             Reason::DeletionUnconfirmed => wanted.is_none(),
             reason => reasons.contains(if is_of_reader {
@@ -329,7 +343,8 @@ impl Ledger {
     /// next batch, which decides on compaction, wakes none.
     pub fn check_woken(&self) -> Checked {
         let topic = self.topic();
-        let wanted = pending_config(&topic.observed).filter(|_| !topic.observed.paused && !topic.has_drifted);
+        let wanted = pending_config(&topic.observed)
+            .filter(|_| !topic.observed.paused && !topic.has_drifted && !self.has_failed_twice());
         match wanted.map(|config| config.limits()) {
             Some(wanted) if !wanted.iter().any(|limits| limits.compacts()) => {
                 self.check_blocked(Change::Limits(&wanted))

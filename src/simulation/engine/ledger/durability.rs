@@ -96,6 +96,9 @@ impl Ledger {
         self.volatile
             .gaps
             .extend(log.has_reservation.then_some((partition, log.end())));
+        if !lost.is_empty() {
+            topic.probations.forget_readers();
+        }
         for promise in topic
             .promises
             .iter_mut()

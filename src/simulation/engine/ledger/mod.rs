@@ -7,6 +7,7 @@ mod durability;
 mod log;
 mod objections;
 mod passes;
+mod probation;
 mod readers;
 mod reports;
 mod status;
@@ -108,8 +109,11 @@ impl Ledger {
 
     /// Returns all the offsets that the group commits with these.
     pub fn commit(&mut self, group: &'static str, offsets: &[(usize, i64)]) -> BTreeMap<usize, i64> {
-        self.readers
-            .commit(group, offsets, self.topic().logs.len(), self.now_ms)
+        let all = self
+            .readers
+            .commit(group, offsets, self.topic().logs.len(), self.now_ms);
+        self.follow_probation();
+        all
     }
 
     /// The engine remembers the consumer without a group. It may begin to only while that is in view.
@@ -173,6 +177,7 @@ impl Ledger {
                 true
             }
         };
+        self.follow_probation();
         if actor == Actor::Pass {
             self.pass()?;
         }

@@ -30,11 +30,7 @@ impl Ledger {
             if log.roll_idle(topic.in_force[partition], now_ms) {
                 self.volatile.idle_rolls.insert((partition, log.end()));
             }
-            topic.retain(
-                partition,
-                slowest(&readers, partition).unwrap_or(UNLIMITED),
-                now_ms,
-            )?;
+            topic.retain(partition, &readers, now_ms)?;
         }
         let policy = &topic.observed.readers_policy;
         for reader in readers
@@ -154,8 +150,9 @@ impl Topic {
         Some((self.trim_looks[first].0, positions.min()??))
     }
 
-    /// Kafka's three rules on a partition whose slowest reader is at `next`.
-    fn retain(&mut self, partition: usize, next: i64, now_ms: i64) -> Checked {
+    /// Kafka's three rules on a partition.
+    fn retain(&mut self, partition: usize, readers: &[Counted], now_ms: i64) -> Checked {
+        let next = slowest(readers, partition).unwrap_or(UNLIMITED);
         let (limits, former) = (self.in_force[partition], self.former[partition]);
         let log = &self.logs[partition];
         let (mut least, read_to) = (log.kept_by_pass(limits, now_ms), log.boundary_below(next));
@@ -168,6 +165,11 @@ impl Topic {
                 format_args!("the former limits keep {lost:?} of partition {partition}"),
             )
         };
+        self.probations
+            .check_pass(readers, (partition, log), limits, found, now_ms)?;
+        if let Some(next) = self.probations.may_keep_from(readers, partition, now_ms) {
+            least = least.min(log.boundary_below(next));
+        }
         if limits != former {
             let by_former = log.kept_by_pass(former, now_ms);
             check(by_former, log.end())?;

@@ -3,6 +3,7 @@ use tidemark_core::contract::{ObservedTopic, ReadersPolicy};
 
 use super::log::{Log, Record};
 use super::objections::Certainty;
+use super::probation::Probations;
 use super::readers::commit_lag;
 use crate::engine::limits::{Config, TopicLimits};
 use crate::engine::steps::Place;
@@ -16,6 +17,7 @@ pub struct Topic {
     /// The limits that a change is compared with: those in force, without what a clamp has lowered.
     pub former: TopicLimits,
     pub promises: Vec<Promise>,
+    pub probations: Probations,
     /// Whether the pending change has been blocked for want of a reader. That is certain while it is the reason.
     pub awaits_reader: Option<Certainty>,
     /// Whether another client has changed a setting since the Topic was last in force.
@@ -58,6 +60,7 @@ impl Topic {
             in_force: limits,
             former: limits,
             promises: Vec::new(),
+            probations: Probations::default(),
             awaits_reader: None,
             has_drifted: false,
             tables: Default::default(),
