@@ -89,6 +89,12 @@ fn heading(view: &TopicView, manifest: Option<&(String, Topic)>) -> Markup {
                     None => "no Topic resource, so changes by Kafka clients are not guarded",
                 }
             }
+            @if let Some(until_ms) = topic.probation.as_ref().and_then(|probation| probation.until_ms) {
+                p.note {
+                    "On probation until " (widgets::time(until_ms, MOMENT))
+                    " UTC: the former limits return if a reader needs them."
+                }
+            }
             @if let Some(due_ms) = topic.deletion_due_ms {
                 p.banner.partly {
                     "From " (widgets::time(due_ms, MOMENT)) " UTC on, this topic is deleted once its readers allow that. "

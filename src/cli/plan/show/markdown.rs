@@ -87,6 +87,9 @@ pub fn document(report: &PlanOutput) -> String {
     if let Some(unchanged) = unchanged(&report.planned) {
         comment.push(&format!("\n{}\n", code(&unchanged)));
     }
+    if let Some(probation) = planned::probation(&report.planned) {
+        comment.push(&format!("\n{}\n", code(&probation)));
+    }
     let shared = SharedSentences::find(&listed, false);
     let layout = Layout::new(None, false);
     for (topics, sentences) in shared.by_topics() {

@@ -134,3 +134,15 @@ fn a_comment_fits_and_is_never_cut_within_a_name() {
         );
     }
 }
+
+#[test]
+fn a_comment_says_until_when_a_topic_is_on_probation() {
+    let mut planned = examples::three();
+    assert!(!document(&report(planned.clone())).contains("probation"));
+    planned[1].verdict.probation_until_ms = Some(86_400_000);
+    let text = document(&report(planned));
+    assert!(
+        text.contains("`on probation until 1970-01-02T00:00:00Z: clicks`"),
+        "{text}"
+    );
+}
