@@ -1,5 +1,5 @@
 //! What the readers of a Kafka cluster cost: `cargo bench --bench cluster [-- [PART] TOPICS]`, by
-//! default 1,000 Topics. The parts `trim`, `moving`, `batches`, `quota` and `far` are each measured alone.
+//! default 1,000 Topics. The parts `trim`, `moving`, `batches`, `quota`, `far` and `probation` are each measured alone.
 //!
 //! Three real brokers, 12 partitions a topic, a group for every second topic that reads two of them. Requests
 //! are checked; times and memory are printed. First a directory of Topics adopts them and lowers them all,
@@ -17,6 +17,7 @@
 )]
 
 mod moving;
+mod probation;
 mod slow;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -80,7 +81,7 @@ fn main() {
 }
 
 async fn measure(names: &[String]) {
-    let parts = ["trim", "moving", "batches", "quota", "far"];
+    let parts = ["trim", "moving", "batches", "quota", "far", "probation"];
     let part = std::env::args().find(|argument| parts.contains(&argument.as_str()));
     let wants = |name: &str| part.as_ref().is_none_or(|part| part == name);
     if wants("batches") {
@@ -91,6 +92,9 @@ async fn measure(names: &[String]) {
     }
     if wants("far") {
         slow::far_away().await;
+    }
+    if wants("probation") {
+        probation::polls(names).await;
     }
     if wants("trim") || wants("moving") {
         many_topics(names, part.as_deref()).await;
