@@ -140,11 +140,11 @@ fn bounds_and_flags(home: &TempDir, bootstrap: &str, blocked: &Value) {
         let text = until_printed(
             &set(&format!("10d -v -o {format}")),
             2,
-            "with no time for an outage: retention.ms 384h",
+            "with no time for an outage: retention.ms 16d",
         );
         assert!(text.contains(" about "), "{text}");
     }
-    until_printed(&set("384h"), 0, "applies");
+    until_printed(&set("16d"), 0, "applies");
     until_printed(&set("361h"), 2, "(SlowReader)");
     until_printed(&set("361h --headroom 5m"), 0, "leaves little headroom");
     until_printed(&set("361h --headroom 2h"), 2, "(SlowReader)");
