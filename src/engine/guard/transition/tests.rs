@@ -192,6 +192,7 @@ impl Model {
             Proposed::DeleteTopic => decision::Action::DeleteTopic,
         };
         Evaluation {
+            readers: Vec::new(),
             watch: Watch::until_safe(&impact, impact.reason),
             log_ends: vec![self.log_end()],
             decision: decision::decide(Facts::new(String::new(), action, policy, Impact::clone(&impact))),
