@@ -77,11 +77,10 @@ impl ProbationView<'_> {
                 .filter(|one| lowering.covers(self.probation.readers[one.reader].first_until_ms));
             let slowest = covered.min_by_key(|one| one.offsets.start)?;
             let in_force = &self.topic.record.layers;
-            Some(
-                lowering
-                    .former
-                    .on(in_force, slowest.partition, slowest.offsets.start),
-            )
+            // Nothing is kept for markers and aborted records.
+            let log = self.topic.log(slowest.partition)?;
+            let read_to = log.skip_empty_tail(slowest.offsets.start);
+            Some(lowering.former.on(in_force, slowest.partition, read_to))
         });
         promises.collect()
     }
