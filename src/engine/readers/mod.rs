@@ -61,6 +61,22 @@ impl TopicReaders {
     pub fn under(&self, topic: &TopicState, policy: &ReadersPolicy, now_ms: i64) -> Vec<Reader> {
         let mut readers = self.observed_under(topic, policy);
         self.begin_at_first_fetches(&mut readers, topic, policy);
+        self.with_absent(readers, topic, policy, now_ms)
+    }
+
+    /// The same for the cleaner, which lets the last fetch stand in for a missing commit.
+    pub fn by_commits(&self, topic: &TopicState, policy: &ReadersPolicy, now_ms: i64) -> Vec<Reader> {
+        self.with_absent(self.observed_under(topic, policy), topic, policy, now_ms)
+    }
+
+    /// Adds the readers that are gone or declared.
+    fn with_absent(
+        &self,
+        mut readers: Vec<Reader>,
+        topic: &TopicState,
+        policy: &ReadersPolicy,
+        now_ms: i64,
+    ) -> Vec<Reader> {
         recall_expired(&mut readers, policy, |partition| offsets(topic, partition));
         add_gone(&mut readers, &self.consumers_as_gone(topic, policy));
         readers.extend(declared::readers(topic, policy, now_ms));

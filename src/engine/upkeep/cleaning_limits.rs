@@ -36,7 +36,7 @@ impl<'a> ReaderLimits<'a> {
             now_ms,
             keeps_tombstones: !kafka_exact && topic.record.is_guarded(),
             readers: LazyCell::new(Box::new(move || {
-                counted_readers(readers.under(topic, policy, now_ms), policy)
+                counted_readers(readers.by_commits(topic, policy, now_ms), policy)
             })),
             fetched: LazyCell::new(Box::new(move || readers.fetched_by_groups(topic))),
         }
