@@ -308,6 +308,9 @@ pub fn probation(planned: &[Planned]) -> Option<String> {
     let until_ms = on_probation()
         .filter_map(|one| one.verdict.probation_until_ms)
         .max()?;
+    if planned.len() == 1 {
+        return Some(format!("on probation until {}", text::time(until_ms)));
+    }
     let names = text::first_of(on_probation().map(|one| text::escaped(&one.resource)), MAX_NAMED);
     Some(format!("on probation until {}: {names}", text::time(until_ms)))
 }

@@ -127,7 +127,10 @@ fn last_lines(output: &PlanOutput, caveats: &[String], layout: Layout) -> String
     for remark in &output.remarks {
         text.push_str(&layout.line("", &format!("{}.", text::escaped(remark))));
     }
-    if let Some(sentence) = planned::probation(planned) {
+    // What is said of safe changes that are summed up is left to `--verbose`.
+    let safe = planned.iter().filter(|one| one.attention() == Attention::Safe);
+    let is_summed = !layout.is_verbose && safe.count() > MAX_SAFE_LISTED;
+    if let Some(sentence) = planned::probation(planned).filter(|_| !is_summed) {
         text.push_str(&layout.line("", &sentence));
     }
     if !output.pinning.is_empty() {
