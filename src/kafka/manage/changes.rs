@@ -179,7 +179,7 @@ impl Changes<'_> {
         // A single change is not about the keys that it leaves out.
         if record.owner().is_some() && recognise_clamp(record, &before, declared.config) {
             let message = format!(
-                "{topic}: retention.ms was set by onLoss: Clamp, and the record of that is lost; the limit from before \
+                "{topic}: retention.ms was set by a clamp or a probation, and the record of that is lost; the limit from before \
                  is unknown, so none is assumed"
             );
             tracing::warn!("{message}");

@@ -94,7 +94,7 @@ pub(super) async fn unclamp(
         cluster.alter(permit).await?;
         cluster.expect_overrides(topic, &raised.after);
         let message = format!(
-            "{topic}: {} applied: the limits set by onLoss: Clamp no longer apply",
+            "{topic}: {} applied: the limits set by a clamp or a probation no longer apply",
             describe(&raised.before, &raised.after)
         );
         cluster.emit(EventKind::TopicChanged, topic, record, message);

@@ -46,7 +46,7 @@ fn cause(failure: &ProbationFailure) -> String {
     let release = match failure.blocked_until_ms {
         None => "the change goes in again when that reader has caught up".to_owned(),
         Some(until_ms) => format!(
-            "it has failed {} times, so it stays blocked until {}, if its readers keep within it",
+            "it has failed {} times, so it stays blocked until {}, or later if a reader needs more again",
             failure.count,
             text::time(until_ms)
         ),
