@@ -13,7 +13,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::contract::{ObservedProbation, ProbationFailure, ReaderKind, ReaderNeed};
-use crate::remembered::MOST_STORED_POSITIONS;
 use crate::retention::CountedReader;
 use crate::settings::Overrides;
 use crate::units::{DAY_MS, HOUR_MS, MINUTE_MS, rounded_up};
@@ -22,6 +21,8 @@ use crate::units::{DAY_MS, HOUR_MS, MINUTE_MS, rounded_up};
 pub const PROBATION_MS: i64 = 8 * DAY_MS;
 /// The most lowerings of a topic. Beyond them, the oldest two become one that keeps as much as both.
 const MAX_LOWERINGS: usize = 8;
+/// The most offsets that are stored of the readers of a topic, because they go into a status.
+const MAX_STORED_MARKS: usize = 1_000;
 
 /// The lowerings of a topic that are on probation, with their readers.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
@@ -105,7 +106,7 @@ impl<Limits: PartialEq> Probation<Limits> {
         if self.readers.is_empty() {
             return;
         }
-        if self.readers.len().saturating_mul(logs.len()) > MOST_STORED_POSITIONS {
+        if self.readers.len().saturating_mul(logs.len()) > MAX_STORED_MARKS {
             self.readers
                 .iter_mut()
                 .for_each(|reader| reader.read_to = Vec::new());

@@ -4,7 +4,6 @@ use std::ops::Range;
 
 use super::Probation;
 use crate::contract::{ReaderKind, ReaderNeed};
-use crate::remembered::MOST_STORED_POSITIONS;
 use crate::retention::{CountedPosition, CountedReader, Unknown};
 use crate::telemetry::defences::Defence;
 
@@ -80,7 +79,7 @@ impl<Limits> Probation<Limits> {
             Some((place.ok()?, one))
         });
         let in_view = BTreeMap::from_iter(in_view);
-        let stores_marks = self.readers.len().saturating_mul(logs.len()) <= MOST_STORED_POSITIONS;
+        let stores_marks = self.readers.len().saturating_mul(logs.len()) <= super::MAX_STORED_MARKS;
         let mut unread = Vec::new();
         for (place, reader) in self.readers.iter_mut().enumerate() {
             let counted = in_view.get(&place);
