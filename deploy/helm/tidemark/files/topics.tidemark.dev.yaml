@@ -1923,6 +1923,23 @@ spec:
                     format: date-time
                     type: string
                 type: object
+              probation:
+                description: For eight days after a lowering, the former limits still keep what its readers have not read.
+                nullable: true
+                properties:
+                  blockedUntil:
+                    description: After the second failure, until when the change stays blocked if its readers keep within it.
+                    format: date-time
+                    type: string
+                  failures:
+                    description: How often a reader has needed the former limits since the limits were last edited.
+                    format: int32
+                    type: integer
+                  until:
+                    description: When the probation ends; absent while the lowering is blocked again.
+                    format: date-time
+                    type: string
+                type: object
               readers:
                 description: Readers of the topic. Updated together with the rest of the status; for live figures see the metrics.
                 nullable: true
@@ -2244,6 +2261,124 @@ spec:
                       type: object
                     maxItems: 1000
                     type: array
+                  probation:
+                    description: The lowerings of the last eight days, each with the overrides of limits from before it.
+                    nullable: true
+                    properties:
+                      failure:
+                        description: How often a reader has needed the former limits since the last edit.
+                        nullable: true
+                        properties:
+                          blockedUntilMs:
+                            description: From the second time on, until when the change stays blocked if its readers keep within it, in ms since 1970.
+                            format: int64
+                            nullable: true
+                            type: integer
+                          count:
+                            description: How often the change was blocked again.
+                            format: uint32
+                            minimum: 0.0
+                            type: integer
+                          declared:
+                            additionalProperties:
+                              type: string
+                            description: The declared limits that have failed. A key of one partition begins with its number and a slash.
+                            type: object
+                          isPending:
+                            description: Whether the change is pending now.
+                            type: boolean
+                          need:
+                            description: The most that a reader has needed.
+                            properties:
+                              bytes:
+                                description: Where retention.bytes is too low, an estimate of the bytes that it had to read on one partition.
+                                format: int64
+                                nullable: true
+                                type: integer
+                              kind:
+                                description: Where the reader is known from.
+                                enum:
+                                - Group
+                                - Required
+                                - Fetcher
+                                - Share
+                                - Declared
+                                - Mirror
+                                type: string
+                              ms:
+                                description: Where retention.ms is too low, a lower bound of the age that its next record has reached, in ms.
+                                format: int64
+                                nullable: true
+                                type: integer
+                              name:
+                                description: The name of the reader.
+                                type: string
+                            required:
+                            - kind
+                            - name
+                            type: object
+                        required:
+                        - count
+                        - declared
+                        - need
+                        type: object
+                      lowerings:
+                        description: The lowerings, the oldest first.
+                        items:
+                          description: A lowering on probation.
+                          properties:
+                            former:
+                              additionalProperties:
+                                type: string
+                              description: The limits from before it.
+                              type: object
+                            untilMs:
+                              description: When its probation ends, in ms since 1970.
+                              format: int64
+                              type: integer
+                          required:
+                          - former
+                          - untilMs
+                          type: object
+                        type: array
+                      readers:
+                        description: The readers that counted when one of them came into force.
+                        items:
+                          description: A reader for which the former limits keep records.
+                          properties:
+                            firstUntilMs:
+                              description: The untilMs of the first lowering that it has counted for. Earlier lowerings keep nothing for it.
+                              format: int64
+                              type: integer
+                            kind:
+                              description: Where the reader is known from.
+                              enum:
+                              - Group
+                              - Required
+                              - Fetcher
+                              - Share
+                              - Declared
+                              - Mirror
+                              type: string
+                            name:
+                              description: The name of the reader.
+                              type: string
+                            readTo:
+                              description: By partition, an offset up to which it has read, or -1. A reset below that offset brings no limit back.
+                              items:
+                                format: int64
+                                type: integer
+                              type: array
+                          required:
+                          - firstUntilMs
+                          - kind
+                          - name
+                          type: object
+                        type: array
+                    required:
+                    - lowerings
+                    - readers
+                    type: object
                   reportedLowering:
                     additionalProperties:
                       type: string

@@ -52,7 +52,7 @@ fn the_definitions_fit_in_the_annotation_of_a_client_side_apply() {
     for definition in definitions() {
         let json = serde_json::to_string(&definition).expect("prints");
         assert!(
-            json.len() < 200_000,
+            json.len() < 230_000,
             "{} bytes; the annotation takes 262144",
             json.len()
         );
