@@ -68,12 +68,15 @@ async fn a_clamped_size_limit_never_passes_a_reader_while_records_arrive() {
     assert!(scene.log_start("t", 0).await >= 40, "what was read goes");
 }
 
+/// A group that a probation does not cover, so that the promise alone protects it.
+const THROWAWAY: &str = "0b6c1c0e-5f0a-4d0e-9c53-7a1f6f1d2e3b";
+
 /// A lowering that costs no reader anything by the figures of the moment, and then records arrive faster than
 /// projected: within the headroom nothing that was unread at the check goes, over a restart too; after it the
 /// limit holds.
 #[tokio::test(flavor = "multi_thread")]
 async fn nothing_unread_at_the_check_goes_within_the_headroom() {
-    let mut scene = Scene::read_to("billing", 95, &Desired::new()).await;
+    let mut scene = Scene::read_to(THROWAWAY, 95, &Desired::new()).await;
     let lower = Desired::new()
         .set("retention.bytes", 20_000)
         .readers(|readers| readers.headroom_ms = Some(10 * MINUTE));
@@ -98,7 +101,7 @@ async fn nothing_unread_at_the_check_goes_within_the_headroom() {
     scene.pass().await;
     assert_eq!(scene.log_start("t", 0).await, 90);
     // Records that came after the check are not covered by the guarantee.
-    scene.kafka.commit("billing", "t", 0, 100).await.unwrap();
+    scene.kafka.commit(THROWAWAY, "t", 0, 100).await.unwrap();
     scene.pass().await;
     assert!(scene.log_start("t", 0).await > 200);
 }
@@ -106,7 +109,7 @@ async fn nothing_unread_at_the_check_goes_within_the_headroom() {
 /// After the headroom the limit applies, even to unread records.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_promise_ends_with_the_headroom() {
-    let mut scene = Scene::read_to("billing", 95, &Desired::new()).await;
+    let mut scene = Scene::read_to(THROWAWAY, 95, &Desired::new()).await;
     let lower = Desired::new().set("retention.bytes", 20_000);
     scene
         .apply_expecting("t", &lower, Outcome::Applied, "Applied")

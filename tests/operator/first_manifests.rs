@@ -21,7 +21,7 @@ fn clients_reach_the_pod(kube: &KubeApi) -> bool {
 
 #[test]
 fn the_page_replaces_the_statefulset_and_keeps_claim_and_topics() {
-    let [detect, upgrade, _needs_a_node] = steps("CHANGELOG.md#earlier-releases");
+    let [detect, upgrade, _needs_a_node] = steps("CHANGELOG.md#from-the-first-manifests");
     let kube = KubeApi::start();
     kube.shell(
         "kubectl apply -k crds -o name && kubectl wait --for=condition=Established --timeout=300s crd --all",

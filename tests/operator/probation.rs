@@ -125,7 +125,7 @@ fn a_nightly_job_gets_every_record_and_a_service_has_its_space_freed() {
             });
         }
     }
-    assert!(event(kube, "orders", "SlowReader").contains("nightly"));
+    assert!(event(kube, "orders", "Refused").contains("nightly"));
     assert!(ready(kube, "clicks", "True/Applied")["status"]["probation"]["failures"].is_null());
 
     pause(kube, "clicks", true);

@@ -89,7 +89,9 @@ impl Generator {
         self.random.pick(match self.place {
             ("Condition", "status") => &["True", "False", "Unknown"],
             ("Condition", "reason") => &["Applied", "SlowReader"],
-            (_, "since" | "lastTransitionTime" | "lastAppliedTime") => &["2026-01-02T03:04:05Z"],
+            (_, "since" | "until" | "blockedUntil" | "lastTransitionTime" | "lastAppliedTime") => {
+                &["2026-01-02T03:04:05Z"]
+            }
             // Base64.
             ("ClassicMemberSnapshot", "protocols" | "assignment") => &["", "AP8=", "AAEC"],
             _ => &TEXTS,

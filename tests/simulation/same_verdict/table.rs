@@ -175,13 +175,16 @@ impl Kind {
 impl History {
     /// Whether the reader counts at the end, for a back end that sees everything.
     pub fn counts(self) -> bool {
-        match (self.kind, self.end) {
+        matches!(
+            (self.kind, self.end),
             (Kind::Required | Kind::Declared, _)
-            | (_, End::Runs)
-            | (Kind::Group(_), End::Stops | End::Expires | End::ExpiresTwice | End::IsResetAndExpires)
-            | (Kind::WithoutCommits | Kind::WithoutGroup, End::Stops) => true,
-            _ => false,
-        }
+                | (_, End::Runs)
+                | (
+                    Kind::Group(_),
+                    End::Stops | End::Expires | End::ExpiresTwice | End::IsResetAndExpires
+                )
+                | (Kind::WithoutCommits | Kind::WithoutGroup, End::Stops)
+        )
     }
 
     /// Why the opposite holds on a Kafka cluster, in the words of the manual.

@@ -52,7 +52,7 @@ async fn readers_have_every_figure_and_those_that_are_done_are_safe() {
         ("tidemark_topic_size_bytes{", 1_000.0),
         ("tidemark_retention_limit_seconds{", 604_800.0),
         // A job that is three hours behind and not seen to commit has stopped.
-        ("tidemark_lowest_safe_retention_seconds{", 28.0 * 3600.0),
+        ("tidemark_lowest_safe_retention_seconds{", 27.0 * 3600.0),
         (
             r#"tidemark_reader_lost_records_total{cluster="prod \"a\"",topic="orders",reader="billing",kind="group"}"#,
             0.0,

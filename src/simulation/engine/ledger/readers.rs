@@ -401,7 +401,7 @@ impl Readers {
             is_named: is_required,
             is_lasting: true,
             has_expired,
-            has_stopped: has_stopped,
+            has_stopped,
             runs_by_advance: has_stopped.is_none() && is_old(log, next, now_ms),
         })
     }
