@@ -81,7 +81,7 @@ async fn nothing_unread_at_the_check_goes_within_the_headroom() {
         .set("retention.bytes", 20_000)
         .readers(|readers| readers.headroom_ms = Some(10 * MINUTE));
     scene
-        .apply_expecting("t", &lower, Outcome::Applied, "Applied")
+        .apply_expecting("t", &lower, Outcome::Applied, "NoReadersKnown")
         .await;
     scene.pass().await;
     let after_the_change = scene.log_start("t", 0).await;
@@ -112,7 +112,7 @@ async fn the_promise_ends_with_the_headroom() {
     let mut scene = Scene::read_to(THROWAWAY, 95, &Desired::new()).await;
     let lower = Desired::new().set("retention.bytes", 20_000);
     scene
-        .apply_expecting("t", &lower, Outcome::Applied, "Applied")
+        .apply_expecting("t", &lower, Outcome::Applied, "NoReadersKnown")
         .await;
     for age in 0..20 {
         scene.segment("t", 0, 10, T - age).await;
