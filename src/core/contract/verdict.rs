@@ -125,8 +125,9 @@ fn is_zero(count: &u32) -> bool {
 }
 
 /// Where a reader is known from.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema,
+)]
 pub enum ReaderKind {
     /// A consumer group with a committed offset or an assignment.
     Group,
