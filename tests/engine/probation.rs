@@ -134,6 +134,32 @@ async fn smaller_segments_take_no_record_that_the_former_ones_would_have_kept() 
 }
 
 #[tokio::test]
+async fn a_raise_of_one_limit_holds_while_the_other_is_on_probation() {
+    let shorter = month().set("retention.ms", 11 * DAY);
+    let mut scene = Scene::read_to("nightly", 100, &shorter).await;
+    scene.apply("t", &shorter.set("retention.bytes", 2_000)).await;
+    scene.apply("t", &month().set("retention.bytes", 2_000)).await;
+    scene.clock.advance_ms(10 * MINUTE);
+    for _ in 0..2 {
+        scene.segment("t", 0, 10, T - 12 * DAY).await;
+    }
+    assert!(start_after(&scene, 0).await <= 100);
+    assert!(blocked_message(&scene).await.contains("needed room for"));
+}
+
+#[tokio::test]
+async fn a_lowering_that_reaches_only_a_later_partition_is_on_probation() {
+    let lowered = half_day().partition(0, "retention.ms", 30 * DAY);
+    let mut scene = lowered_to(&lowered).await;
+    scene.apply("t", &lowered.partitions(2)).await;
+    scene.kafka.commit("nightly", "t", 1, 0).await.unwrap();
+    scene.segment("t", 1, 10, T).await;
+    start_after(&scene, DAY).await;
+    assert_eq!(scene.log_start("t", 1).await, 0);
+    assert!(blocked_message(&scene).await.contains("group nightly needed"));
+}
+
+#[tokio::test]
 async fn a_second_lowering_shortens_no_probation_and_a_plan_says_when_it_ends() {
     let mut scene = lowered_to(&month().set("retention.ms", 3 * DAY)).await;
     let second = month().set("retention.ms", 2 * DAY);
@@ -217,6 +243,22 @@ async fn an_accepted_loss_ends_every_probation_and_starts_none() {
         assert_eq!(scene.apply("t", &accepting).await.verdict, Outcome::Applied);
         assert_eq!(scene.observe("t").await.probation, None);
     }
+}
+
+#[tokio::test]
+async fn an_accepted_loss_that_loses_nothing_says_that_it_ends_the_probation() {
+    let mut scene = lowered_to(&month().set("retention.ms", 20 * DAY)).await;
+    let mut accepting = month().set("retention.ms", 9 * DAY);
+    let plain = scene.apply("t", &month().set("retention.ms", 10 * DAY)).await;
+    assert!(!plain.message.contains("probation"), "{}", plain.message);
+    accepting.0.accept_loss = Some("once".to_owned());
+    let verdict = scene.apply("t", &accepting).await;
+    assert!(
+        verdict.message.contains("ends every probation"),
+        "{}",
+        verdict.message
+    );
+    assert_eq!(scene.observe("t").await.probation, None);
 }
 
 #[tokio::test]

@@ -170,7 +170,9 @@ impl Checker {
         };
         let logs = topic.partitions.iter();
         let decision = decide(facts);
-        let lowers = decision.is_allowed() && proposal.layers().is_some() && proposal.might_lower_any(topic);
+        // Also where it lowers only the partitions that are yet to be added.
+        let might_lower = |proposed| layers::might_lower_any(topic.record.baseline(), proposed);
+        let lowers = decision.is_allowed() && proposal.layers().is_some_and(might_lower);
         Evaluation {
             readers: if lowers {
                 counted_readers(change.readers.to_vec(), policy)

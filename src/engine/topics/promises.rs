@@ -78,7 +78,8 @@ pub struct FormerLimits {
 }
 
 impl FormerLimits {
-    /// What they promise on one partition to a reader at `read_to`. The other settings are those `in_force`.
+    /// What they promise on one partition to a reader at `read_to`. The other settings are those `in_force`, and so is
+    /// a limit that has been raised above them since.
     pub fn on(&self, in_force: &Layers, partition: i32, read_to: i64) -> Promise {
         let (former, in_force) = (rules(&self.layers, partition), rules(in_force, partition));
         let log_end = usize::try_from(partition)
@@ -86,8 +87,11 @@ impl FormerLimits {
             .and_then(|index| self.smaller_from.get(index));
         // A partition that was added later has had smaller segments from its start.
         let smaller_from = log_end.copied().filter(|end| *end < i64::MAX).unwrap_or(0);
+        let higher = |one: i64, other: i64| if one.min(other) < 0 { -1 } else { one.max(other) };
         Promise {
             before: Rules {
+                retention_ms: higher(former.retention_ms, in_force.retention_ms),
+                retention_bytes: higher(former.retention_bytes, in_force.retention_bytes),
                 delete: in_force.delete,
                 ignore_ahead_ms: in_force.ignore_ahead_ms,
                 ..former

@@ -38,6 +38,10 @@ pub(super) fn older_than_ms(topic: &ObservedTopic) -> Option<i64> {
     topic.trim.as_ref().map(|trim| trim.older_than_ms)
 }
 
+fn probation_end_ms(topic: &ObservedTopic) -> Option<i64> {
+    topic.probation.as_ref()?.until_ms
+}
+
 /// The pending settings, or `None` for a deletion, with the time at which they were first blocked.
 fn pending(topic: &ObservedTopic) -> Option<(Option<Config>, i64)> {
     Some((pending_config(topic), topic.pending.as_ref()?.since_ms))
@@ -100,6 +104,7 @@ impl Ledger {
                 (&is_pending, declared(found))
             ),
         )?;
+        let is_renewed = has_need && probation_end_ms(found) > probation_end_ms(&before);
         let has_changed = is_redeclared || was_pending != is_pending || before.in_force != found.in_force;
 
         topic.logs.resize(found.partitions.len(), Log::new());
@@ -120,6 +125,9 @@ impl Ledger {
         }
         if was_pending.is_some() && is_pending.is_some() && topic.was_compacted {
             accept_later_rolls(&mut topic.former, &in_force);
+        }
+        if is_renewed {
+            topic.probations.renew(in_force, now_ms);
         }
         if goes_back {
             topic.former = in_force;

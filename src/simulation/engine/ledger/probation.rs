@@ -39,6 +39,16 @@ impl Probations {
             .for_each(|lowering| lowering.readers.clear());
     }
 
+    /// The former limits have returned, and the change has passed its check within the same pass. Smaller segments do
+    /// that, because they take no record that is in the log.
+    pub fn renew(&mut self, in_force: TopicLimits, now_ms: i64) {
+        self.lowerings.push(Lowering {
+            until_ms: now_ms + 8 * DAY_MS,
+            former: in_force,
+            readers: BTreeSet::new(),
+        });
+    }
+
     /// The first record of a partition that the engine may keep for them.
     pub fn may_keep_from(&self, readers: &[Counted], partition: usize, now_ms: i64) -> Option<i64> {
         self.lowerings
