@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use serde::Serialize;
-use tidemark_core::contract::{Attention, Outcome, ReaderKind, ReaderTotal, SettingChange, Verdict};
+use tidemark_core::contract::{
+    Attention, Outcome, ReaderKind, ReaderTotal, RemedyKind, SettingChange, Verdict,
+};
 use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text;
@@ -197,7 +199,9 @@ impl Planned {
         let can_catch_up = !readers.is_empty()
             && !self.verdict.is_blocked_by_gone_reader()
             && readers.iter().all(|reader| reader.kind != ReaderKind::Declared);
-        if self.has_way_out || self.verdict.reason != Reason::SlowReader || !can_catch_up {
+        // The verdict on a failed probation says itself when waiting helps, and has a value.
+        let has_failed = self.verdict.next_steps_of(&[RemedyKind::RaiseForReader]).count() > 0;
+        if self.has_way_out || has_failed || self.verdict.reason != Reason::SlowReader || !can_catch_up {
             return None;
         }
         let whom = if readers.len() == 1 { "it" } else { "them" };

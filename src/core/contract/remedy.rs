@@ -54,7 +54,7 @@ sentences! {
         Vec::from_iter(lowest_safe.iter().map(SafeLimit::shown)).join(", ")
     );
     RaiseForReader { limits: Vec<SafeLimit> } => format!(
-        "To cover that, choose {}",
+        "To cover what the reader has needed, choose {}; ignore that reader only if it may lose records",
         Vec::from_iter(limits.iter().map(SafeLimit::shown)).join(" and ")
     );
     EndTransaction { open: OpenTransaction, topic: String, partition: i32, kind: ReaderKind, name: String } =>

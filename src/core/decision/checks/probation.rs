@@ -1,6 +1,6 @@
 //! A lowering whose probation has failed waits for its reader. After a second failure it also waits until its readers
 //! have kept within it for as long as a probation lasts.
-use crate::contract::{Outcome, ProbationFailure, ReaderNeed, ReadersPolicy, Remedy, SafeLimit};
+use crate::contract::{Outcome, ProbationFailure, ReaderKind, ReaderNeed, Remedy, SafeLimit};
 use crate::decision::Facts;
 use crate::decision::finding::{Finding, Findings};
 use crate::decision::subject::subject;
@@ -19,8 +19,12 @@ pub(super) fn check(facts: &Facts, _: &Findings) -> Option<Finding> {
     if !awaits_reader && failure.blocked_until_ms.is_none() {
         return None;
     }
-    let finding = Finding::blocks(Reason::SlowReader, &subject(facts), &cause(failure));
-    let limits = sufficient(&failure.need, &facts.policy);
+    let mut finding = Finding::blocks(Reason::SlowReader, &subject(facts), &cause(failure));
+    let ReaderNeed { kind, name, .. } = &failure.need;
+    if *kind == ReaderKind::Fetcher && facts.policy.ignores(name) {
+        finding = finding.with_remedy(Remedy::AwaitFetcher { name: name.clone() });
+    }
+    let limits = sufficient(&failure.need, facts);
     Some(if limits.is_empty() {
         finding
     } else {
@@ -58,14 +62,21 @@ fn cause(failure: &ProbationFailure) -> String {
 }
 
 /// Limits that cover a need. The check adds the safety margin of a stopped reader, and a need is rounded down.
-fn sufficient(need: &ReaderNeed, policy: &ReadersPolicy) -> Vec<SafeLimit> {
-    let margin_ms = policy.headroom_ms.unwrap_or(STOPPED_MARGIN_MS);
+/// No size is advised that the check of this moment would block.
+fn sufficient(need: &ReaderNeed, facts: &Facts) -> Vec<SafeLimit> {
+    let margin_ms = facts.policy.headroom_ms.unwrap_or(STOPPED_MARGIN_MS);
     let by_age = need.ms.map(|ms| {
         let ms = ms.saturating_add(ms.min(HOUR_MS)).saturating_add(margin_ms);
         let unit_ms = if ms > DAY_MS { DAY_MS } else { HOUR_MS };
         (RETENTION_MS, rounded_up(ms, unit_ms))
     });
-    let by_size = need.bytes.map(|bytes| (RETENTION_BYTES, bytes.saturating_mul(4)));
+    let by_size = need.bytes.map(|bytes| {
+        let safe = facts.readers.lowest_safe.iter();
+        let safe = safe
+            .filter(|limit| limit.key == RETENTION_BYTES)
+            .map(|limit| limit.value);
+        (RETENTION_BYTES, safe.fold(bytes.saturating_mul(4), i64::max))
+    });
     let limits = by_age.into_iter().chain(by_size);
     Vec::from_iter(limits.map(|(key, value)| SafeLimit {
         key: key.to_owned(),

@@ -126,6 +126,13 @@ fn remarks(facts: &Facts, sentence: Sentence) -> Remarks {
         let note = "Waiting does not help: such a reader blocks every lowering and the deletion";
         remarks.notes.push(note.to_owned());
     }
+    if facts.policy.history.accepts_loss
+        && reason == Reason::Applied
+        && facts.alteration().is_some_and(|one| one.lowers)
+    {
+        let note = "The accepted loss ends every probation of the topic, so the former limits keep no later record either";
+        remarks.notes.push(note.to_owned());
+    }
     if !impact.already_lost.is_empty() {
         let lost = impact.already_lost.iter().map(|lost| lost.records);
         let lost = unread_records(lost.fold(0, i64::saturating_add));
