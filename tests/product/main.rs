@@ -18,6 +18,7 @@ mod import;
 mod manners;
 mod manual;
 mod names;
+mod nightly_job;
 mod plan_against_apply;
 mod plan_at_rest;
 mod plan_changes;

@@ -4,6 +4,8 @@
 use std::fmt::Debug;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use super::failpoints;
+
 /// A source of wall and monotonic time.
 pub trait Clock: Debug + Send + Sync + 'static {
     /// Milliseconds since 1970-01-01T00:00:00Z; negative before that.
@@ -31,6 +33,8 @@ pub struct Uptime {
 #[derive(Debug, Clone)]
 pub struct SystemClock {
     started: Instant,
+    /// The time that a test lets pass before this process starts.
+    skipped: Duration,
 }
 
 impl SystemClock {
@@ -38,6 +42,7 @@ impl SystemClock {
     pub fn new() -> Self {
         Self {
             started: Instant::now(),
+            skipped: Duration::from_millis(failpoints::number("clock::skipped_ms").unwrap_or(0)),
         }
     }
 }
@@ -63,7 +68,7 @@ impl Default for SystemClock {
 
 impl Clock for SystemClock {
     fn wall_ms(&self) -> i64 {
-        since_epoch_ms(SystemTime::now())
+        since_epoch_ms(SystemTime::now() + self.skipped)
     }
 
     fn monotonic(&self) -> Duration {
@@ -71,6 +76,9 @@ impl Clock for SystemClock {
     }
 
     fn uptime(&self) -> Option<Uptime> {
-        tidemark_platform::boot_id_and_uptime().map(|(boot, elapsed)| Uptime { boot, elapsed })
+        tidemark_platform::boot_id_and_uptime().map(|(boot, elapsed)| Uptime {
+            boot,
+            elapsed: elapsed + self.skipped,
+        })
     }
 }

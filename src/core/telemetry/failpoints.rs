@@ -17,6 +17,13 @@ pub fn skips(_name: &str) -> bool {
     false
 }
 
+/// The number with which a test has armed the point `name`, as in `return(5)`.
+pub fn number(_name: &str) -> Option<u64> {
+    #[cfg(any(debug_assertions, feature = "failpoints"))]
+    fail::fail_point!(_name, |text: Option<String>| text?.parse().ok());
+    None
+}
+
 /// Arms the points that `FAILPOINTS` names, which a test holds from the first moment on.
 pub fn arm_from_environment() {
     // Dropping the scenario would disarm them.
