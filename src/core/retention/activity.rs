@@ -76,7 +76,7 @@ pub struct Activities {
 }
 
 impl Activities {
-    /// Of the readers that the storage has `shown`. Only a group can say that it `has_left`.
+    /// The activities of the readers that the storage has `shown`. Only a group can say that it `has_left`.
     pub fn new(shown: &[Reader], advancing: &Advancing, has_left: impl Fn(&Reader) -> bool) -> Self {
         let has_position = |reader: &Reader| {
             let mut states = reader.positions.iter().map(|position| position.state);

@@ -94,7 +94,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
     }
 
     /// By partition, the first offset that is stamped `since_ms` or later, if there is one.
-    async fn first_since(
+    pub(super) async fn first_since(
         &self,
         logs: impl IntoIterator<Item = &ObservedLog>,
         since_ms: i64,

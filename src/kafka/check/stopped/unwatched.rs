@@ -4,10 +4,9 @@ use tidemark_core::contract::SafeLimit;
 use tidemark_core::decision::ReaderFacts;
 use tidemark_core::keys::{RETENTION_BYTES, RETENTION_MS};
 use tidemark_core::retention::{Activities, Activity, CheckPeriod, CountedReader, is_lower};
-use tidemark_kafka_client::{ClusterClient, OffsetAt};
+use tidemark_kafka_client::ClusterClient;
 
 use crate::check::facts::CheckedPartition;
-use crate::check::partition_logs::offsets;
 use crate::check::plan::CheckedChange;
 use crate::check::prover::Prover;
 use crate::check::topic::TopicCheck;
@@ -91,22 +90,15 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             .filter_map(|(before, _)| before.rules.age_limit_ms())
             .min();
         let mut filled = Vec::new();
-        for bounds in partitions.iter().map(|checked| checked.log.bounds) {
+        for checked in partitions {
+            let bounds = checked.log.bounds;
             if bounds.log_start < bounds.high_watermark {
-                filled.push(self.key(bounds.partition));
+                filled.push(&checked.log);
             } else if !is_quiet_when_empty(bounds.high_watermark, age_limit_ms) {
                 return Ok(false);
             }
         }
-        let since = OffsetAt::Time(self.now_ms.saturating_sub(QUIET_MS).max(0));
-        for (key, first) in offsets(self.client, &filled, (!filled.is_empty()).then_some(since)).await {
-            if first
-                .map_err(|error| PlanError::Topic(key.to_string(), error))?
-                .is_some()
-            {
-                return Ok(false);
-            }
-        }
-        Ok(true)
+        let since_ms = self.now_ms.saturating_sub(QUIET_MS).max(0);
+        Ok(self.first_since(filled, since_ms).await?.is_empty())
     }
 }

@@ -35,7 +35,7 @@ pub(super) enum Source {
 pub(super) struct GroupMemory {
     pub positions: SortedMap<i32, KnownPosition>,
     pub source: Source,
-    /// Of all its partitions together. A group that does not run is stored, because its offsets may expire.
+    /// The activity of all its partitions together. A group that does not run is stored, because its offsets may expire.
     pub activity: Activity,
     /// The activity that it gets if its commits go on standing still, and since when they have, ms.
     pub standstill: Option<(Activity, i64)>,
