@@ -10,7 +10,7 @@ use tidemark_core::contract::{
     Owner, ReadersPolicy, SettingChange, Verdict, Warning,
 };
 use tidemark_core::decision::{Action, Alteration, Facts, KeyLoss, decide};
-use tidemark_core::keys::effects::{LIMIT_KEYS, keeps_as_long};
+use tidemark_core::keys::effects::{LIMIT_KEYS, keeps_as_long, limits};
 use tidemark_core::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS, SEGMENT_BYTES};
 use tidemark_core::names;
 use tidemark_core::positions::forgotten_by_ignoring;
@@ -194,7 +194,7 @@ pub struct TopicPlanner<'a, C> {
     pub state: &'a ClusterState,
     /// The time of the check, ms since 1970.
     pub now_ms: i64,
-    /// That of a command. A process that polls has seen the readers already, and never waits.
+    /// The watch of a command. A process that polls has seen the readers already, and never waits.
     pub watch: Option<&'a AdvanceWatch>,
 }
 
@@ -305,9 +305,13 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         policy.is_unwatched = !self.will_be_watched(topic, known, desired);
         policy.history.awaits_reader |= known.record.awaits_reader(&desired.config);
         let acceptances = &known.record.remembered.acceptances;
+        let probation = self.known_probation(topic, known.record);
         let policy = policy.with_history(ChangeHistory {
             accepts_loss: acceptances.unspent(desired.accept_loss.as_deref()).is_some(),
-            failed_probation: known.record.failed_probation(&desired.config),
+            failed_probation: probation
+                .failure_of(&limits(&desired.config))
+                .cloned()
+                .map(Box::new),
             ..policy.history.clone()
         });
         let table = TableEdit {
@@ -353,7 +357,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         }
         verdict.in_force.config = limits_in_force(&settings);
         if known.applier == Applier::Manager && !policy.is_unwatched {
-            verdict.probation_until_ms = self.probation_after(topic, &verdict, known.record, &policy);
+            verdict.probation_until_ms = self.probation_after(topic, &verdict, probation, &policy);
         }
         if let Some(what) = known.possibly_removed(&before, &desired.config) {
             verdict.add_not_checked(what);
@@ -381,12 +385,19 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         known.applier != Applier::Other && (is_own || self.state.published.is_watched(topic))
     }
 
+    /// The probation in the `record` of a topic, or else the one that its manager has published.
+    fn known_probation(&self, topic: &str, record: &TopicRecord) -> Probation<Overrides> {
+        let published = || self.state.published.manager(topic)?.probation_at(self.now_ms);
+        let own = record.remembered.probation.as_deref().cloned();
+        own.or_else(published).unwrap_or_default()
+    }
+
     /// Until when a topic is on probation once a manager has applied the change with this verdict, ms.
     fn probation_after(
         &self,
         topic: &Arc<str>,
         verdict: &Verdict,
-        record: &TopicRecord,
+        mut probation: Probation<Overrides>,
         policy: &ReadersPolicy,
     ) -> Option<i64> {
         if !matches!(verdict.verdict, Outcome::Applied | Outcome::Unchanged)
@@ -394,7 +405,6 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         {
             return None;
         }
-        let mut probation = Probation::clone(&record.remembered.probation.clone().unwrap_or_default());
         let is_lowered = |change: &SettingChange| {
             LIMIT_KEYS.contains(&change.key.as_str())
                 && !keeps_as_long(&change.key, Some(&change.from), Some(&change.to))

@@ -182,10 +182,7 @@ fn observed(status: &mut TopicStatus, found: &ObservedTopic, facts: &Facts<'_>) 
         .map(|pending| pending_change(pending, found, facts));
     status.probation = found.probation.as_ref().map(|probation| StatusProbation {
         until: probation.until_ms.map(time),
-        failures: probation
-            .failure
-            .as_ref()
-            .map_or(0, |failure| i32::try_from(failure.count).unwrap_or(i32::MAX)),
+        failures: probation.failure.as_ref().map_or(0, |failure| failure.count),
         blocked_until: probation
             .failure
             .as_ref()

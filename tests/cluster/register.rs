@@ -124,12 +124,14 @@ async fn commands_and_a_successor_know_what_a_manager_knows() {
         ("log.initial.task.delay.ms", "86400000"),
         ("auto.create.topics.enable", "true"),
     ]);
-    let site = Site::with_topics(kafka.bootstrap(), &["ledger", "feed", "jobs"]).await;
+    let site = Site::with_topics(kafka.bootstrap(), &["ledger", "feed", "jobs", "lowered"]).await;
     let mut wire = Client::connect(kafka.bootstrap(), "test").await.unwrap();
     wire.commit("archive", "jobs", 0, 3).await.unwrap();
     site.declare("ledger", LEDGER);
     site.declare("feed", "{readers: {declared: [{name: spark, behindAtMost: 8d}]}}");
     site.declare("jobs", "{config: {retention.ms: 2d}}");
+
+    site.declare("lowered", "{config: {retention.ms: 20d}}");
 
     let mut observer = site.run("--data observed --mode observe");
     site.status("observed", "jobs", "SlowReader").await;
@@ -141,6 +143,12 @@ async fn commands_and_a_successor_know_what_a_manager_knows() {
     let mut running = site.run("--data first");
     site.status("first", "jobs", "SlowReader").await;
     rules_block_and_are_not_advised_against(&site);
+    let end = probation_end(&site.status("first", "lowered", " until:").await);
+    site.prints(
+        "plan -f topics/lowered.yaml",
+        0,
+        &format!("on probation until {end}"),
+    );
     // It is no entry, and hides none.
     let junk = ClientRecord {
         key: Some("no key of ours".into()),
@@ -173,6 +181,10 @@ async fn commands_and_a_successor_know_what_a_manager_knows() {
             .await
             .contains("archive")
     );
+    assert_eq!(
+        probation_end(&site.status("second", "lowered", " until:").await),
+        end
+    );
     let is_replaced = async || {
         site.records("jobs")
             .await
@@ -193,6 +205,11 @@ async fn commands_and_a_successor_know_what_a_manager_knows() {
         written.len() >= 2 && distinct.len() == written.len(),
         "no poll writes an entry again"
     );
+}
+
+fn probation_end(status: &str) -> String {
+    let topic: Value = serde_saphyr::from_str(status).unwrap();
+    topic["status"]["probation"]["until"].as_str().unwrap().to_owned()
 }
 
 fn rules_block_and_are_not_advised_against(site: &Site) {

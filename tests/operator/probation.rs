@@ -11,6 +11,8 @@ use tokio::runtime::Runtime;
 use crate::running::{NAMESPACE, Operator, TIMEOUT, apply, event, install, pause, ready, topic};
 use crate::support::kafka::Kafka;
 use crate::support::kube::KubeApi;
+use crate::support::temp::TempDir;
+use crate::support::tidemark::tidemark;
 use crate::support::wait::until;
 
 /// `nightly` reads the first, and a service that keeps up the second.
@@ -125,6 +127,17 @@ fn a_nightly_job_gets_every_record_and_a_service_has_its_space_freed() {
             });
         }
     }
+    let home = TempDir::new("probation");
+    let manifest = json!({"apiVersion": "tidemark.dev/v1alpha1", "kind": "Topic",
+        "metadata": {"name": "orders", "namespace": NAMESPACE}, "spec": {"config": {"retention.ms": "12h"}}});
+    std::fs::write(home.join("orders.yaml"), manifest.to_string()).unwrap();
+    let plan =
+        tidemark(["plan", "-f", "orders.yaml", "--kafka", broker.kafka.bootstrap()]).directory(home.path());
+    until("a plan to know of the second failure", TIMEOUT, || {
+        let planned = plan.output();
+        planned.status.code() == Some(2)
+            && String::from_utf8_lossy(&planned.stdout).contains("stays blocked until")
+    });
     assert!(event(kube, "orders", "Refused").contains("nightly"));
     assert!(ready(kube, "clicks", "True/Applied")["status"]["probation"]["failures"].is_null());
 

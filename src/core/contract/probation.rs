@@ -31,7 +31,7 @@ impl ObservedProbation {
 #[serde(rename_all = "camelCase")]
 pub struct ProbationFailure {
     /// How often the change was blocked again.
-    pub count: u32,
+    pub count: i32,
     /// Whether the change is pending now.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_pending: bool,

@@ -138,6 +138,19 @@ impl<Limits> Probation<Limits> {
             .filter(move |lowering| now_ms <= lowering.until_ms)
     }
 
+    /// Whether a manager could have made it by `now_ms`. Any client may have written one that is published.
+    pub fn is_plausible(&self, now_ms: i64) -> bool {
+        let latest_ms = now_ms.saturating_add(PROBATION_MS + DAY_MS);
+        let blocked_until_ms = self.failure.as_ref().and_then(|failure| failure.blocked_until_ms);
+        let marks = self.readers.iter().map(|reader| reader.read_to.len());
+        self.until_ms().max(blocked_until_ms) <= Some(latest_ms)
+            && self.lowerings.len() <= MAX_LOWERINGS
+            && marks.sum::<usize>() <= MAX_STORED_MARKS
+            && self
+                .readers
+                .is_sorted_by(|one, next| (one.kind, &one.name) < (next.kind, &next.name))
+    }
+
     /// The failure for which the declared change is pending again.
     pub fn blocking(&self) -> Option<&ProbationFailure> {
         self.failure.as_ref().filter(|failure| failure.is_pending)
@@ -185,7 +198,7 @@ impl<Limits> Probation<Limits> {
             .take()
             .filter(|failure| failure.declared == *declared);
         let count = earlier.as_ref().map_or(1, |earlier| {
-            earlier.count.saturating_add(u32::from(!earlier.is_pending))
+            earlier.count.saturating_add(i32::from(!earlier.is_pending))
         });
         let need = need.rounded();
         let is_less = |earlier: &ReaderNeed| (need.ms, need.bytes) <= (earlier.ms, earlier.bytes);

@@ -16,8 +16,8 @@ const NO_MARK: i64 = -1;
 pub struct ReadMarks {
     /// The end of the probation that the marks are of. A new lowering starts from the positions at its check.
     until_ms: Option<i64>,
-    /// By the place of the reader in the probation, and then by partition.
-    by_reader: BTreeMap<usize, Vec<i64>>,
+    /// In the order of the readers of the probation, and then by partition.
+    by_reader: Vec<Vec<i64>>,
 }
 
 /// The records of one partition that one reader of a probation has never read.
@@ -68,10 +68,11 @@ impl<Limits> Probation<Limits> {
         if Defence::Probation.is_removed() {
             return Vec::new();
         }
-        if marks.until_ms != self.until_ms() {
+        // A lowering only adds readers. After a step of the clock, it does not move the end.
+        if (marks.until_ms, marks.by_reader.len()) != (self.until_ms(), self.readers.len()) {
             *marks = ReadMarks {
                 until_ms: self.until_ms(),
-                by_reader: BTreeMap::new(),
+                by_reader: Vec::from_iter(self.readers.iter().map(|reader| reader.read_to.clone())),
             };
         }
         let in_view = counted.iter().filter_map(|one| {
@@ -81,12 +82,8 @@ impl<Limits> Probation<Limits> {
         let in_view = BTreeMap::from_iter(in_view);
         let stores_marks = self.readers.len().saturating_mul(logs.len()) <= super::MAX_STORED_MARKS;
         let mut unread = Vec::new();
-        for (place, reader) in self.readers.iter_mut().enumerate() {
+        for (place, (reader, marks)) in self.readers.iter_mut().zip(&mut marks.by_reader).enumerate() {
             let counted = in_view.get(&place);
-            let marks = marks
-                .by_reader
-                .entry(place)
-                .or_insert_with(|| reader.read_to.clone());
             marks.resize(logs.len().max(marks.len()), NO_MARK);
             let mut has_fallen_back = false;
             for ((partition, log), mark) in (0..).zip(logs).zip(marks.iter_mut()) {

@@ -144,3 +144,22 @@ fn a_reader_that_an_incomplete_poll_lacks_stays_where_it_was() {
     assert_eq!(probation.follow(marks, (&[], &LOG), false)[0].offsets, 10..100);
     assert_eq!(next(&mut probation, marks, &[]), [0; 0]);
 }
+
+#[test]
+fn a_lowering_after_a_step_back_of_the_clock_gives_no_reader_the_marks_of_another() {
+    let (mut probation, marks) = (on_probation(), &mut ReadMarks::default());
+    assert_eq!(next(&mut probation, marks, &at(&[("nightly", 60)])), [60]);
+    let both = [("late", 5), ("nightly", 60)];
+    lower(&mut probation, 3, &both, -HOUR_MS);
+    assert_eq!(next(&mut probation, marks, &at(&both)), [5, 60]);
+}
+
+#[test]
+fn a_probation_is_plausible_only_as_a_manager_could_have_made_it() {
+    let mut probation = on_probation();
+    lower(&mut probation, 3, &[("late", 0), ("nightly", 20)], DAY_MS);
+    assert!(probation.is_plausible(DAY_MS));
+    assert!(!probation.is_plausible(-DAY_MS), "it would last for ten days");
+    probation.readers.reverse();
+    assert!(!probation.is_plausible(DAY_MS));
+}

@@ -96,6 +96,7 @@ impl<'a> Probations<'a> {
 
     /// Returns whether settings may have been altered.
     pub async fn poll(&self, topics: &'a PolledTopics) -> bool {
+        Box::pin(self.inherit(topics)).await;
         let (mut followed, mut ended) = (Vec::new(), Vec::new());
         for (topic, record) in topics
             .iter()
@@ -125,6 +126,37 @@ impl<'a> Probations<'a> {
         }
         side_by_side(reviews, MAX_CONCURRENT_CHANGES).await;
         may_alter
+    }
+
+    /// Takes over the probations that predecessors have published. The next poll follows them.
+    async fn inherit(&self, topics: &PolledTopics) {
+        let (cluster, now_ms) = (self.cluster(), self.cluster().now_ms());
+        let mut stores = Vec::new();
+        for (topic, published) in &self.now.state.published.topics {
+            let record = topics.get(topic);
+            let record = record.filter(|_| cluster.mode.manages() && !cluster.is_paused(topic));
+            let mut replaced = published.publications.iter().filter(|one| one.is_replaced);
+            let has_one =
+                |entry| record.is_some_and(|record| record.inherited_probation(entry, now_ms).is_some());
+            let Some(one) = replaced.find(|one| has_one(&one.entry)) else {
+                continue;
+            };
+            stores.push(async move {
+                let Some(_lock) = cluster.try_lock(topic) else {
+                    return;
+                };
+                let mut record = cluster.topics().record(topic);
+                let Some(probation) = record.inherited_probation(&one.entry, now_ms) else {
+                    return;
+                };
+                record.remembered.probation = Some(Box::new(probation));
+                match cluster.topics().store(topic, &record).await {
+                    Ok(()) => cluster.wake(topic, &record),
+                    Err(error) => tracing::warn!(%topic, %error, "cannot store an inherited probation"),
+                }
+            });
+        }
+        side_by_side(stores, MAX_CONCURRENT_CHANGES).await;
     }
 
     /// Uses the memory of a topic; `None` if the poll lacks that topic.

@@ -299,7 +299,7 @@ impl Publisher<'_> {
             && published_readers(&record.remembered) == own.readers;
         lapsed
             .into_iter()
-            .filter(|_| is_published)
+            .filter(|one| is_published && record.inherited_probation(&one.entry, now_ms).is_none())
             .map(|one| one.key)
             .collect()
     }
@@ -329,6 +329,7 @@ fn entry_of(
         required: policy.required.clone(),
         declared: policy.declared.clone(),
         commit_last_read: policy.commit_last_read.clone(),
+        probation: record.remembered.probation.clone(),
     }
 }
 

@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use tidemark_core::contract::DeclaredReader;
-use tidemark_core::keys::effects::is_deciding;
+use tidemark_core::keys::effects::{is_deciding, rank};
 use tidemark_core::names;
+use tidemark_core::probation::Probation;
 use tidemark_core::remembered::{CommitState, GroupTimes, Remembered};
+use tidemark_core::settings::Overrides;
 use tidemark_core::survey::{DeclaredSpec, ManagedBy};
 use tidemark_core::telemetry::text;
 
@@ -90,6 +92,9 @@ pub struct TopicEntry {
     /// The readers that are gone, and those that have stopped, whose offsets may expire while no writer runs.
     #[serde(default)]
     pub readers: Remembered,
+    /// Plans go by it, and a successor without a state of its own inherits it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub probation: Option<Box<Probation<Overrides>>>,
 }
 
 impl TopicEntry {
@@ -131,12 +136,29 @@ impl TopicEntry {
             readers.uncommitted.len(),
             readers.skipped.len(),
             bounded.sum(),
+            self.probation
+                .as_ref()
+                .map_or(0, |probation| probation.readers.len()),
         ];
         texts.all(|text| text.len() <= MAX_TEXT_BYTES)
             && lists.into_iter().all(|length| length <= MAX_LISTED)
             && self.declared.len() <= MAX_DECLARED
             && self.min_age_ms.is_none_or(|ms| ms > 0)
             && self.trim_older_than_ms.is_none_or(|ms| ms >= 0)
+    }
+
+    /// Its probation, unless that is over or no manager could have made it.
+    pub(crate) fn probation_at(&self, now_ms: i64) -> Option<Probation<Overrides>> {
+        let mut probation = self
+            .probation
+            .as_deref()
+            .filter(|one| one.is_plausible(now_ms))?
+            .clone();
+        probation.expire(now_ms);
+        for lowering in &mut probation.lowerings {
+            lowering.former.retain(|key, value| rank(key, value).is_some());
+        }
+        (!probation.is_empty()).then_some(probation)
     }
 
     /// The number of commits that its readers stand for. A few bytes of bounds can stand for any number.

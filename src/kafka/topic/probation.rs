@@ -11,6 +11,7 @@ use super::record::TopicRecord;
 use crate::observe::state::ClusterState;
 use crate::probation::limits::higher_of;
 use crate::probation::readers_and_logs;
+use crate::register::TopicEntry;
 
 impl TopicRecord {
     /// A `change` has come into force, and `state` has its readers. Only a Topic has a manager that follows them, and
@@ -30,6 +31,22 @@ impl TopicRecord {
             self.remembered.probation.get_or_insert_default();
             self.edit_probation(|probation| probation.begin(former, (&counted, &logs), now_ms, higher_of));
         }
+    }
+
+    /// The probation that it has yet to take over from the `entry` of a predecessor. Once this process has changed the
+    /// topic or is told to accept a loss, it knows better. A change that is blocked again gets a new check instead.
+    pub(crate) fn inherited_probation(
+        &self,
+        entry: &TopicEntry,
+        now_ms: i64,
+    ) -> Option<Probation<Overrides>> {
+        let is_untouched = self.remembered.probation.is_none()
+            && self.last_applied_ms.is_none()
+            && self.remembered.acceptances.is_empty()
+            && self.policy.readers.on_loss != OnLoss::Allow;
+        let is_followed = self.owner().is_some() && !self.paused;
+        let probation = (is_untouched && is_followed).then(|| entry.probation_at(now_ms))?;
+        probation.filter(|one| one.blocking().is_none())
     }
 
     /// Changes its probation, if it has one, and drops one that is over.

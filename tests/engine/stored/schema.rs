@@ -17,7 +17,6 @@ pub fn assert_kept(schema: &Value, value: &Value, path: &str) {
             ("type", Some("boolean")) => value.is_boolean(),
             ("type", Some("integer")) | ("format", Some("int64")) => value.is_i64(),
             ("format", Some("int32")) => value.as_i64().is_some_and(|number| i32::try_from(number).is_ok()),
-            ("format", Some("uint32")) => value.as_u64().is_some_and(|count| u32::try_from(count).is_ok()),
             ("format", Some("date-time")) => value.as_str().unwrap().parse::<jiff::Timestamp>().is_ok(),
             ("pattern", Some(pattern)) => regex::Regex::new(pattern)
                 .unwrap()

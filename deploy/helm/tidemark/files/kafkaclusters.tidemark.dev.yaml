@@ -1122,8 +1122,7 @@ spec:
                               type: integer
                             count:
                               description: How often the change was blocked again.
-                              format: uint32
-                              minimum: 0.0
+                              format: int32
                               type: integer
                             declared:
                               additionalProperties:
