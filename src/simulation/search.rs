@@ -12,6 +12,9 @@ use crate::{Breach, Outcome, Setup, Totals};
 /// A trim that is held up on its way is excused, and so is an intended difference after a restart. At most one in so many
 /// histories may have either, so that the excuse cannot hide a fault.
 const HISTORIES_PER_EXCUSE: u64 = 100;
+/// The same for a restart that forgets the rate of appends. It has a bound of its own, because that rate counts for 23 hours
+/// beside every stopped reader, and so decides in more than one history in a hundred.
+const HISTORIES_PER_FORGOTTEN_RATE: u64 = 50;
 /// The seeds of one kind that are listed.
 const MAX_LISTED: usize = 12;
 
@@ -72,8 +75,11 @@ impl Findings {
     }
 
     fn has_too_many_excuses(&self) -> bool {
+        let totals = &self.totals;
+        let others = totals.late_trims + totals.intended_differences - totals.forgotten_rates;
         // A short search may meet a few by chance.
-        self.totals.late_trims + self.totals.intended_differences > 5 + self.histories / HISTORIES_PER_EXCUSE
+        others > 5 + self.histories / HISTORIES_PER_EXCUSE
+            || totals.forgotten_rates > 5 + self.histories / HISTORIES_PER_FORGOTTEN_RATE
     }
 
     pub fn is_sound(&self) -> bool {
@@ -94,7 +100,8 @@ impl fmt::Display for Findings {
         if self.has_too_many_excuses() {
             writeln!(
                 formatter,
-                "More than one history in {HISTORIES_PER_EXCUSE} has a late trim or an intended difference."
+                "Too many histories have a late trim or an intended difference; {} have a forgotten rate.",
+                self.totals.forgotten_rates
             )?;
         }
         write!(

@@ -31,6 +31,7 @@ use self::history::History;
 pub use self::limits::{Config, Limits};
 pub use self::manifest::Manifest;
 pub use self::pod::Pod;
+use self::restarts::IntendedDifference;
 pub use self::steps::{Place, Step, Stop, draw};
 use crate::ledger::Checked;
 use crate::{Defence, Outcome, Setup};
@@ -106,6 +107,7 @@ fn play_steps(setup: Setup, steps: &[Step], steps_per_restart: [u64; 2]) -> Outc
         restarted.sidecar.stop().await;
         let mut totals = plain.ledger.totals;
         totals.intended_differences = difference.is_some().into();
+        totals.forgotten_rates = (difference == Some(IntendedDifference::AppendRate)).into();
         let second = restarted
             .trace
             .map(|trace| [vec!["With further restarts:".to_owned()], trace].concat());

@@ -112,6 +112,8 @@ pub struct Totals {
     pub records_lost_with_power: u64,
     /// On the engine, the histories in which a restart has made an intended difference, which ends their comparison.
     pub intended_differences: u64,
+    /// Those of them in which the restart has forgotten the rate of appends.
+    pub forgotten_rates: u64,
 }
 
 /// A write at the moment when it was sent. It is held to that moment, whenever it arrives ("Late lowering").
@@ -198,6 +200,7 @@ impl std::ops::AddAssign for Totals {
         self.clamped += other.clamped;
         self.records_lost_with_power += other.records_lost_with_power;
         self.intended_differences += other.intended_differences;
+        self.forgotten_rates += other.forgotten_rates;
     }
 }
 
