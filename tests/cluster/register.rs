@@ -262,7 +262,7 @@ fn rules_block_and_are_not_advised_against(site: &Site) {
     let report: Value = serde_json::from_str(&site.command("topics -o json").run()).unwrap();
     let topics = report["topics"].as_array().unwrap();
     let ledger = topics.iter().find(|topic| topic["name"] == "ledger").unwrap();
-    assert_eq!(topics.len(), 3, "{report:#}");
+    assert_eq!(topics.len(), 4, "{report:#}");
     assert_eq!(ledger["managedBy"]["kind"], "Manifest", "{ledger:#}");
     assert_eq!(ledger["lowestSafeRetentionMs"], 30 * DAY, "{ledger:#}");
     assert!(
