@@ -13,7 +13,7 @@ use crate::{Breach, Outcome, Setup, Totals};
 /// histories may have either, so that the excuse cannot hide a fault.
 const HISTORIES_PER_EXCUSE: u64 = 100;
 /// The same for a restart that forgets the rate of appends. It has a bound of its own, because that rate counts for 23 hours
-/// beside every stopped reader, and so decides in more than one history in a hundred.
+/// beside every stopped reader, and so decides in about one history in a hundred.
 const HISTORIES_PER_FORGOTTEN_RATE: u64 = 50;
 /// The seeds of one kind that are listed.
 const MAX_LISTED: usize = 12;

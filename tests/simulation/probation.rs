@@ -184,6 +184,74 @@ fn a_load_beside_a_stopped_reader_brings_the_former_size_limit_back() {
 }
 
 #[test]
+fn a_size_limit_that_a_clamp_has_applied_is_on_probation() {
+    play(4, async |simulation| {
+        let spec = Spec {
+            on_loss: Some(OnLoss::Clamp),
+            retention_bytes: Some(2_000),
+            ..Spec::days(2)
+        };
+        // The ten records have just come, and at that rate the limit would be reached within a poll.
+        simulation.wait(900).await;
+        declare(simulation, spec).await;
+        assert_ready(simulation, "Clamped");
+        assert_eq!(setting(simulation, RETENTION_BYTES), Some(2_000));
+        simulation.world().produce(0, 60, 0);
+        simulation.wait(30).await;
+        simulation.world().pass();
+        assert_ready(simulation, "SlowReader");
+        assert!(simulation.log_start(0) <= 4);
+    });
+}
+
+#[test]
+fn a_limit_that_another_client_has_raised_during_a_failure_is_a_former_limit() {
+    let spec = Spec {
+        retention_bytes: Some(2_000),
+        ..DAY
+    };
+    play(10, async |simulation| {
+        declare(
+            simulation,
+            Spec {
+                retention_days: 30,
+                ..spec
+            },
+        )
+        .await;
+        skip(simulation, 9 * DAY_MS).await;
+        declare(simulation, spec).await;
+        simulation.world().pass();
+        simulation.world().produce(0, 3, 0);
+        night(simulation).await;
+        assert_ready(simulation, "SlowReader");
+        simulation.world().set(ORDERS, RETENTION_BYTES, 1_000_000);
+        simulation.wait(30).await;
+        run(simulation).await;
+        assert_eq!(setting(simulation, RETENTION_BYTES), Some(2_000));
+        simulation.world().produce(0, 60, 0);
+        simulation.wait(30).await;
+        assert_eq!(setting(simulation, RETENTION_BYTES), Some(1_000_000));
+    });
+}
+
+#[test]
+fn a_topic_that_is_released_while_its_probation_fails_has_no_pending_change() {
+    for requests in 0..40 {
+        play_lowered(DAY, async |simulation| {
+            simulation.world().produce_aged(1, 3, DAY_MS - 30_000);
+            after_requests(simulation, requests).await;
+            simulation.retain(ORDERS);
+            simulation.delete(ORDERS);
+            settle(simulation).await;
+            simulation.world().catch_up("billing", ORDERS);
+            settle(simulation).await;
+            assert!(simulation.events(EventKind::Resumed).is_empty(), "{requests}");
+        });
+    }
+}
+
+#[test]
 fn a_group_that_has_read_everything_and_has_expired_is_on_probation() {
     play(10, async |simulation| {
         let left = simulation.world().time_to_expiry("billing");

@@ -102,7 +102,7 @@ impl<'a> Probations<'a> {
             .iter()
             .filter(|(_, record)| record.remembered.probation.is_some())
         {
-            if record.owner().is_none() || record.paused || self.cluster().is_paused(topic) {
+            if !record.can_be_on_probation() || self.cluster().is_paused(topic) {
                 ended.push(self.end(topic));
             } else {
                 followed.extend(self.follow(topic, record));
@@ -168,7 +168,7 @@ impl<'a> Probations<'a> {
         }))
     }
 
-    /// Nothing follows the readers of a Topic that is paused or gone.
+    /// Ends the probation of a Topic that is paused or gone.
     async fn end(&self, topic: &Arc<str>) {
         let cluster = self.cluster();
         let Some(_lock) = cluster.try_lock(topic) else {
@@ -203,18 +203,22 @@ impl<'a> Probations<'a> {
         }
     }
 
-    /// `None` for a topic whose limits this poll must leave alone. A clamp follows its readers by itself.
+    /// `None` for a topic whose limits this poll must leave alone.
     fn follow(&self, topic: &'a Arc<str>, record: &'a TopicRecord) -> Option<Followed<'a>> {
         let (state, now_ms) = (&self.now.state, self.cluster().now_ms());
-        if !self.cluster().mode.manages() || matches!(record.change.phase, Phase::Clamped(_)) {
+        if !self.cluster().mode.manages() {
             return None;
         }
         let settings = self.now.settings.for_topic(topic).ok()?;
         let mut probation = record.remembered.probation.as_deref()?.clone();
-        let limits = match probation.blocking() {
+        let mut limits = match probation.blocking() {
             Some(failure) => Limits::under(settings, &failure.declared),
             None => Limits::under(settings, &settings.overrides()),
         };
+        // A clamp keeps `retention.ms` ahead of its readers by itself, but not a size limit that it has applied.
+        limits
+            .retention_ms
+            .take_if(|_| matches!(record.change.phase, Phase::Clamped(_)));
         let (counted, logs) = readers_and_logs(state, topic, &record.policy.readers);
         let (unread, margin_ms) = self.watch(topic, |watch| {
             let unread = probation.follow(&mut watch.marks, (&counted, &logs), is_complete(state));
@@ -329,7 +333,10 @@ impl<'a> Probations<'a> {
             return;
         };
         let mut record = cluster.topics().record(topic);
-        if record.remembered.probation != one.record.remembered.probation || record.change.intent.is_some() {
+        if record.remembered.probation != one.record.remembered.probation
+            || record.change.intent.is_some()
+            || !record.can_be_on_probation()
+        {
             return;
         }
         record.edit_probation(|probation| *probation = one.probation.clone());

@@ -23,7 +23,11 @@ impl TopicRecord {
         state: &ClusterState,
         now_ms: i64,
     ) {
-        let former = limits(self.clamped_from().unwrap_or(&change.before));
+        // Another client may have raised a limit since a clamp began.
+        let former = higher_of(
+            &limits(self.clamped_from().unwrap_or(&change.before)),
+            &change.before,
+        );
         if self.readers_for_check().on_loss == OnLoss::Allow {
             self.remembered.probation = None;
         } else if self.owner().is_some() && former != limits(&change.after) {
@@ -31,6 +35,11 @@ impl TopicRecord {
             self.remembered.probation.get_or_insert_default();
             self.edit_probation(|probation| probation.begin(former, (&counted, &logs), now_ms, higher_of));
         }
+    }
+
+    /// Nothing follows the readers of a Topic that is paused or gone.
+    pub(crate) fn can_be_on_probation(&self) -> bool {
+        self.owner().is_some() && !self.paused
     }
 
     /// The probation that it has yet to take over from the `entry` of a predecessor. Once this process has changed the
@@ -44,8 +53,7 @@ impl TopicRecord {
             && self.last_applied_ms.is_none()
             && self.remembered.acceptances.is_empty()
             && self.policy.readers.on_loss != OnLoss::Allow;
-        let is_followed = self.owner().is_some() && !self.paused;
-        let probation = (is_untouched && is_followed).then(|| entry.probation_at(now_ms))?;
+        let probation = (is_untouched && self.can_be_on_probation()).then(|| entry.probation_at(now_ms))?;
         probation.filter(|one| one.blocking().is_none())
     }
 

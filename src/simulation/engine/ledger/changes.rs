@@ -343,7 +343,7 @@ impl Ledger {
                         .iter()
                         .all(|(reader, lost)| certain.losses.get(reader) == Some(lost))),
             Breach::Mispredicted,
-            format_args!("{certain:?}, but the verdict has {listed:?}"),
+            format_args!("{certain:?}, but the verdict has {at_risk:?}"),
         )
     }
 

@@ -1,4 +1,5 @@
 //! What speaks against a change, found by trying it on the ledger's logs.
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidemark_core::contract::{OnLoss, ReadersPolicy, WhenNone};
@@ -30,6 +31,8 @@ pub enum Certainty {
 pub struct Objections {
     /// By reader and partition, the unread records that a pass within the margin deletes only because of the change.
     pub losses: BTreeMap<(String, usize), i64>,
+    /// Those of the `losses` that take the margin of a stopped reader.
+    pub late_losses: BTreeSet<(String, usize)>,
     /// The partitions on which a reader has more unread than a tighter size limit.
     pub oversized: BTreeSet<usize>,
     /// Whether a reader loses records to the cleaner, or later because it reads from the start.
@@ -144,7 +147,10 @@ impl Trial<'_> {
         }
         let later = later.within_margin(Change::Limits(&limits));
         for (reader, lost) in later.losses {
-            found.losses.entry(reader).or_insert(lost);
+            if let Entry::Vacant(unseen) = found.losses.entry(reader.clone()) {
+                unseen.insert(lost);
+                found.late_losses.insert(reader);
+            }
         }
         found.loses_later |= later.loses_later;
     }
