@@ -465,6 +465,13 @@ impl<'a> Probations<'a> {
         let read_at = Instant::now();
         let present = cluster.newest_overrides(topic).await?;
         let mut after = with_higher_limits(one.settings, &present, [former]);
+        // Where a size limit takes the next record of a reader, the age of that record says nothing about what it needs.
+        let failure = record
+            .remembered
+            .probation
+            .as_ref()
+            .and_then(|one| one.blocking());
+        let follows = follows && failure.is_none_or(|failure| failure.need.bytes.is_none());
         if follows && after.get(RETENTION_MS) != present.get(RETENTION_MS) {
             let former = FormerLimits::new(&after, None);
             let present_ms = Limits::under(one.settings, &present)

@@ -229,8 +229,10 @@ impl Team<'_> {
         }
         // Another client's change is not set back on a table or at a loss, until the manifest is edited.
         let stays = match reason("Ready").as_deref() {
-            // A group whose loss is accepted never catches up.
-            Some("RaiseKept") => may_be_table || self.way_out == Some(WayOut::AcceptLoss),
+            // A group whose loss is accepted never catches up, and records that keep coming endanger a small size limit.
+            Some("RaiseKept") => {
+                may_be_table || self.way_out == Some(WayOut::AcceptLoss) || self.needs_further_commits()
+            }
             Some("SlowReader") if self.has_failed_twice(topic) => true,
             Some("SlowReader" | "CompactedData") => self.is_drift_kept_under_allow(topic),
             _ => false,

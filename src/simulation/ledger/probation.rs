@@ -8,6 +8,8 @@ use crate::log::{DAY_MS, Limits, Log};
 
 #[derive(Debug)]
 pub(super) struct Probation {
+    /// When the manager has had its first poll after the lowering, and the time for a raise.
+    watched_from_ms: i64,
     until_ms: i64,
     former: Limits,
     /// By group and partition, the serial number of the first record that it has never read.
@@ -25,6 +27,7 @@ impl Ledger {
         let mut read_to = read_to;
         read_to.retain(|(group, _), _| !self.looks.contains(group));
         self.probations.push(Probation {
+            watched_from_ms: now_ms + 30_000,
             until_ms: now_ms + 8 * DAY_MS,
             former,
             read_to,
@@ -63,7 +66,7 @@ impl Ledger {
         for probation in self
             .probations
             .iter()
-            .filter(|one| now_ms < one.until_ms - 60_000)
+            .filter(|one| (one.watched_from_ms..one.until_ms - 60_000).contains(&now_ms))
         {
             let former = Limits {
                 retention_ms: probation.former.retention_ms.max(in_force.retention_ms),
