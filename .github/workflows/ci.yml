@@ -1,17 +1,19 @@
 # Runs .ci/run on every pull request and push to main: the lints and all tiers, with real peers.
-# It also builds and runs the binary on macOS.
+# Once a week it runs the long tests instead. It also builds and runs the binary on macOS.
 name: CI
 
 on:
   pull_request:
   push:
     branches: [main]
+  schedule:
+    - cron: "43 1 * * 6"
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: true
 
 defaults:
@@ -21,7 +23,7 @@ defaults:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 360
     # The tests need root, and tests/peers/install needs Debian: Ubuntu's chromium is a snap, and its containerd conflicts with
     # the runner's Docker. The version of Rust is fixed, because a new lint of clippy would fail every pull request.
     container:
@@ -84,7 +86,7 @@ jobs:
           modprobe br_netfilter
 
       - name: Test
-        run: .ci/run
+        run: ${{ github.event_name == 'schedule' && 'tests/run --long' || '.ci/run' }}
 
   # The other tests use /proc and namespaces. `tests/run --long` runs them on Linux with the portable forms.
   macos:

@@ -180,6 +180,7 @@ fn offsets_and_deleted_records() {
 }
 
 #[test]
+#[ignore = "long: each of Kafka's tools starts a JVM"]
 fn consumer_groups_with_every_reset() {
     let broker = Broker::start();
     run(&broker, TOPICS, ["--create", "--topic", "a"]);
@@ -293,6 +294,7 @@ fn console_producer_and_consumer() {
 }
 
 #[test]
+#[ignore = "long: each of Kafka's tools starts a JVM"]
 fn performance_tools() {
     let broker = Broker::start();
     run(&broker, TOPICS, ["--create", "--topic", "a", "--partitions", "6"]);

@@ -79,6 +79,7 @@ fn fails(broker: &LoginBroker, listener: &str, properties: &str, expected: &str)
 
 /// One test, since a broker takes seconds to start.
 #[test]
+#[ignore = "long: takes minutes"]
 fn the_files_of_kafkas_tools_and_of_kcat_connect() {
     let broker = LoginBroker::start();
     stores(&broker);

@@ -172,6 +172,7 @@ async fn everything_works(kafka: &Kafka) -> Orders {
 
 /// One test, since a broker takes seconds to start.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: takes minutes"]
 async fn other_services_moves_and_quotas_break_nothing() {
     let kafka = Kafka::start(&[NO_PASS, ("quota.window.num", "3")]);
     let orders = Orders::create(vec![kafka.bootstrap().to_owned()], 1, 20_000).await;

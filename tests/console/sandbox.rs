@@ -68,6 +68,7 @@ fn click(browser: &mut Browser, button: &str, logged: &str) {
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn the_stories_are_played_on_a_real_engine() {
     let (logs, files) = (TempDir::new("sandbox"), TempDir::new("sandbox-files"));
     let port = free_port().to_string();

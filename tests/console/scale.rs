@@ -43,6 +43,7 @@ fn cpu(pid: u32) -> Duration {
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn pages_stay_small_however_much_there_is() {
     let segments = if std::env::var_os("TIDEMARK_LONG").is_some() {
         100_000

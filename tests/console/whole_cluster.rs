@@ -147,6 +147,7 @@ pub fn shows_rows(browser: &mut Browser, picture: &str, rows: &[(&str, &[&str])]
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn every_topic_partition_and_group_of_a_cluster_is_shown_and_nothing_is_changed() {
     let (mut cluster, home) = (Cluster::start(), TempDir::new("whole-cluster"));
     let before = cluster.settings();

@@ -247,6 +247,7 @@ fn canaries() -> Vec<(String, Script)> {
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn scripts_run_as_on_kafka() {
     let seed = seed(20_261_130);
     let number = from_environment("TIDEMARK_SCRIPTS").map_or(SCRIPTS, |number| number as usize);

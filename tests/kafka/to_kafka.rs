@@ -38,6 +38,7 @@ fn number(name: &str, default: u64) -> u64 {
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn random_directories_mean_the_same_to_a_broker() {
     let pairs = number("TIDEMARK_PAIRS", 110);
     let seed = seed(20_261_130);

@@ -19,6 +19,7 @@ const DRY_RUN: &str = r#"kubectl patch topic orders --dry-run=server --type=merg
 const NODE: &str = "10.98.0.1";
 
 #[test]
+#[ignore = "long: a further node"]
 fn a_release_is_installed_upgraded_rolled_back_and_uninstalled() {
     let node = &node_with(&[THIS, &next()]);
     // The node stands in for kind. Commands run in the checkout, so the manifest goes elsewhere.

@@ -9,6 +9,7 @@ const BROKER: &str = "10.99.0.1:19092";
 
 /// A lowering is blocked until the reader has read on. Nothing of it is left afterwards.
 #[test]
+#[ignore = "long: a further node"]
 fn a_topic_on_a_kafka_cluster_is_guarded() {
     let node = &installed();
     let protocols = "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,PODS:PLAINTEXT";

@@ -27,6 +27,7 @@ echo '[{"Config": "config.json", "RepoTags": ["docker.io/library/busybox:1.37"],
 tar -cf "$0" layer.tar config.json manifest.json"#;
 
 #[test]
+#[ignore = "long: a further node"]
 fn a_backup_is_restored_beside_its_original_and_teams_leave() {
     let node = &Node::start(|folder| {
         images::build(&[images::THIS], folder);

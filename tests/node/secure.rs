@@ -23,6 +23,7 @@ const OTHER_TOKEN: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
 
 /// Turns the installation into the secure one, and back.
 #[test]
+#[ignore = "long: a further node"]
 fn only_who_is_allowed() {
     let node = &installed();
     let mut client = Client::start(node);

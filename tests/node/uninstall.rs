@@ -7,6 +7,7 @@ use crate::support::wait::eventually;
 use crate::{claim_uid, installed, now_ms, produce_orders, records, topic_id, topics_are_ready};
 
 #[test]
+#[ignore = "long: a further node"]
 fn no_way_to_uninstall_takes_data_along() {
     let node = &installed();
     let mut client = Client::start(node);

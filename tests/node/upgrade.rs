@@ -11,6 +11,7 @@ use crate::{
 use std::path::Path;
 
 #[test]
+#[ignore = "long: a further node"]
 fn records_and_blocked_changes_survive_upgrades_and_rollbacks() {
     let node = &node_with(&[THIS, &next()]);
     install_as_the_manual_says(node);

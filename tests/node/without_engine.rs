@@ -42,6 +42,7 @@ fn shows(node: &Node, row: &str) {
 }
 
 #[test]
+#[ignore = "long: a further node"]
 fn the_leader_is_killed_during_a_change_and_the_other_pod_ends_it() {
     // Without a disk.
     let node = &Node::start(|folder| images::build(&[images::THIS], folder));

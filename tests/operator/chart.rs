@@ -238,6 +238,7 @@ fn helm_lints() {
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn a_release_comes_and_goes_and_topics_stay() {
     let kube = KubeApi::start();
     install(&kube);

@@ -82,6 +82,7 @@ impl Scene {
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn the_api_server_fails_in_every_way() {
     let mut scene = Scene::start();
     conflicts_are_no_blip(&scene);

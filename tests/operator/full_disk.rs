@@ -172,6 +172,7 @@ fn commands(printed: &str) -> [Vec<&str>; 2] {
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn the_page_frees_the_disk_and_only_the_accepted_loss_happens() {
     let site = &Site::start();
     for (topic, age_ms, record_bytes, _) in TOPICS {

@@ -139,6 +139,7 @@ fn topics(random: &mut Random) -> BTreeMap<String, NewTopic> {
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn imported_topics_are_accepted_and_change_nothing() {
     let (home, kafka) = (
         TempDir::new("import"),

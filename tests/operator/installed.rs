@@ -16,6 +16,7 @@ fn the_guard_of_a_real_engine_shows_in_topics() {
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn a_real_engine_follows_its_topics() {
     in_turn(&[
         access::access_comes_and_goes_with_its_topic,
@@ -42,6 +43,7 @@ fn a_forbidden_or_deleted_namespace_loses_nothing() {
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn proxies_clocks_other_writers_and_typos_do_no_harm() {
     in_turn(&[
         http_proxy::the_plugin_follows_https_proxy_no_proxy_and_the_kubeconfig,

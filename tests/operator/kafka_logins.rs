@@ -9,6 +9,7 @@ use crate::support::wait::eventually;
 
 /// Credentials come from a Secret: the operator looks none up, and reaches only servers on loopback.
 #[test]
+#[ignore = "long: takes minutes"]
 fn a_kafka_cluster_has_the_logins_of_a_properties_file() {
     let kube = &KubeApi::start();
     install(kube);

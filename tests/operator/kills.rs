@@ -43,6 +43,7 @@ fn spec(retention: &str) -> String {
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn killed_at_every_point_of_a_round() {
     let mut scene = Scene::start();
     for (number, point) in CREATION.iter().enumerate() {

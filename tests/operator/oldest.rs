@@ -8,6 +8,7 @@ use crate::support::tidemark::Tidemark;
 use crate::support::wait::TIMEOUT;
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn chart_and_manifests_install_and_the_examples_become_ready() {
     let kube = KubeApi::start_oldest();
     let version = kube.kubectl(["get", "--raw=/version"]).run();

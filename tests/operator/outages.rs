@@ -10,6 +10,7 @@ use crate::support::kube::KubeApi;
 use crate::support::wait::until;
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn the_engine_and_the_operator_fail_in_every_way() {
     let mut scene = Scene::start();
     replies_are_lost(&scene);

@@ -218,6 +218,7 @@ fn series(page: &str, name: &str, labels: &[(&str, &str)]) -> Option<f64> {
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn every_view_of_a_cluster_gives_the_same_figures() {
     let (broker, kube, home) = (Broker::with_scenes(), KubeApi::start(), TempDir::new("views"));
     let bootstrap = broker.kafka.bootstrap();

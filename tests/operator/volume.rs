@@ -87,6 +87,7 @@ fn message(topic: &Value, kind: &str) -> String {
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn faults_of_the_volume_are_reported_by_the_topics_on_it_and_heal() {
     let home = TempDir::new("volume");
     let volume = Volume::on(&home.join("data"), 24);

@@ -133,6 +133,7 @@ fn stored_certificate(kube: &KubeApi) -> String {
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn one_leads_all_answer_and_a_change_outlives_its_leader() {
     let (scene, broker) = (Scene::start(), Broker::start());
     let kube = &scene.kube;

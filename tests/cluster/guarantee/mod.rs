@@ -38,6 +38,7 @@ async fn it_holds_on_the_newest_release() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: takes minutes"]
 async fn it_holds_with_tiered_storage_and_on_other_brokers() {
     let lab = &mut Lab::start(Release::Tiered).await;
     every_reported_setting_is_classified(lab).await;

@@ -37,6 +37,7 @@ type Part = fn(&Site);
 
 /// One test, since a broker takes seconds to start. Every part runs, whichever fails.
 #[test]
+#[ignore = "long: takes minutes"]
 fn a_cluster_is_seen_as_it_is() {
     let kafka = Kafka::start(&[
         (

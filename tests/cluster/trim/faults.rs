@@ -26,6 +26,7 @@ const ALL: [i32; 3] = [1, 2, 3];
 
 /// No retention pass runs, so whatever moves a log start is trim.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: takes minutes"]
 async fn one_brokers_word_deletes_nothing() {
     let cluster = &mut TroubledCluster::start(&[("log.initial.task.delay.ms", "86400000")]).await;
     a_coordinator_that_lags_hides_no_group(cluster).await;

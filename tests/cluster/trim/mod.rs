@@ -54,6 +54,7 @@ async fn trim_and_max_age_keep_their_rules_on_a_broker() {
 
 /// No retention pass runs, so whatever moves a log start is trim or the test.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: takes minutes"]
 async fn no_young_or_unread_record_is_trimmed_while_leaders_move_and_tidemark_dies() {
     let of_all = [
         ("offsets.topic.replication.factor", "3"),

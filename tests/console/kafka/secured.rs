@@ -73,6 +73,7 @@ fn fill(brokers: &[Kafka]) {
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn three_brokers_with_tls_are_shown_until_they_freeze() {
     let (certificates, home) = (Certificates::new(), TempDir::new("console-tls"));
     let (mut brokers, tls) = start(&certificates);

@@ -12,6 +12,7 @@ use crate::support::ports::free_port;
 use crate::support::wait::eventually;
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn the_guard_holds_among_tenants_and_says_what_it_guards() {
     let strimzi = &Strimzi::start();
     tenants::prepare(strimzi);

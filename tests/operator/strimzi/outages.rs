@@ -13,6 +13,7 @@ use crate::support::ports::free_port;
 use crate::support::wait::until;
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn a_hold_outlives_operators_and_nothing_passes_unchecked() {
     let mut strimzi = Strimzi::start();
     let ports = [free_port(), free_port()];
