@@ -57,9 +57,16 @@ pub fn a_group_in_the_gap_has_the_records_after_it_to_read(opened: &mut Opened) 
     });
 }
 
-/// The release was killed with offsets reserved. On another machine, they may have had records.
-pub fn reserved_offsets_are_skipped(opened: &mut Opened) {
+/// 0.7.0 was killed with offsets reserved. On another machine, they may have had records. From 0.8.0 on, each record is
+/// flushed before it is acknowledged, so none are reserved.
+pub fn only_reserved_offsets_are_skipped(archive: &Path) {
+    let mut opened = Opened::after_a_reboot(archive);
     let (kafka, now_ms) = (&mut opened.kafka, opened.clock.wall_ms());
     let producer = kafka.new_producer_id();
-    assert!(kafka.produce_in_sequence("wire", producer, 0, now_ms).unwrap() > 1_000);
+    let offset = kafka.produce_in_sequence("wire", producer, 0, now_ms).unwrap();
+    if archive.parent().unwrap().ends_with("db6a4f5e") {
+        assert!(offset > 1_000, "{offset}");
+    } else {
+        assert_eq!(offset, 3);
+    }
 }

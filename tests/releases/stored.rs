@@ -75,7 +75,7 @@ impl Opened {
         Self::with_page_cache(archive, home, &page_cache)
     }
 
-    fn after_a_reboot(archive: &Path) -> Self {
+    pub fn after_a_reboot(archive: &Path) -> Self {
         Self::with_page_cache(archive, TempDir::new("stored"), "another-boot")
     }
 
@@ -203,7 +203,7 @@ fn open_whole(name: &str, end: fn(&mut Tidemark)) {
         if gaps::is_recorded(&opened) {
             gaps::a_group_in_the_gap_has_the_records_after_it_to_read(&mut Opened::new(&archive));
             if name.starts_with("killed") {
-                gaps::reserved_offsets_are_skipped(&mut Opened::after_a_reboot(&archive));
+                gaps::only_reserved_offsets_are_skipped(&archive);
             }
         }
 
@@ -370,6 +370,9 @@ fn pending_changes_wait_for_their_readers(opened: &mut Opened) {
         ["uid", "generation", "creationTimestamp"].map(|field| metadata[field].clone())
     };
     let before = ["orders", "blocked", "clamped"].map(identity);
+    // From 0.8.0 on, a clamp includes the day of a stopped reader.
+    let clamped = opened.retained("clamped");
+    assert!(matches!(clamped, (7 | 8, 20)), "{clamped:?}");
     opened.start_operator();
     // Once a later Topic is reconciled, the stored ones have been too.
     declare(&home, &manifest("z", "1d", "Refuse"));
@@ -378,7 +381,7 @@ fn pending_changes_wait_for_their_readers(opened: &mut Opened) {
         ["blocked", "paused"].map(|topic| opened.retained(topic)),
         [(30, 0); 2]
     );
-    assert_eq!(opened.retained("clamped"), (7, 20));
+    assert_eq!(opened.retained("clamped"), clamped);
 
     std::thread::scope(|scope| {
         let member = scope.spawn(|| opened.kafka.commit_as_classic_member("billing", "blocked", 100));
