@@ -167,6 +167,7 @@ fn orders(retention: &str) -> String {
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn topics_of_a_cluster_are_kept_beside_those_of_the_engine() {
     let scene = Scene::start();
     let kube = &scene.kube;

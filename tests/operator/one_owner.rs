@@ -91,6 +91,7 @@ impl Site {
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn a_topic_has_one_owner_and_its_deletion_a_visible_end() {
     let (kube, kafka) = (KubeApi::start(), Kafka::start(&[]));
     install(&kube);

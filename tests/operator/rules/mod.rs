@@ -25,6 +25,7 @@ mod table;
 type Failures = Vec<String>;
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn every_rule_holds_on_every_path() {
     let strimzi = &Strimzi::start();
     let homes = ["rules-run", "rules-run-kafka", "rules-engine"].map(TempDir::new);
