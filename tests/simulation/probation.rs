@@ -184,6 +184,30 @@ fn a_load_beside_a_stopped_reader_brings_the_former_size_limit_back() {
 }
 
 #[test]
+fn trim_without_a_margin_leaves_the_former_limits_the_time_to_return() {
+    for left_ms in [12_000, 22_000, 32_000, 42_000] {
+        let spec = Spec {
+            headroom_s: Some(0),
+            ..Spec::days(18).trimmed_after(15)
+        };
+        play(10, async |simulation| {
+            declare(simulation, spec).await;
+            // A pass stops at the first record, which is read and which trim may take shortly before the next ones expire.
+            simulation.world().produce_aged(1, 1, 15 * DAY_MS - 200_000);
+            simulation.world().catch_up("billing", ORDERS);
+            simulation
+                .world()
+                .produce_aged(1, 3, 18 * DAY_MS - 200_000 - left_ms);
+            for _ in 0..400 {
+                simulation.wait(1).await;
+                simulation.world().pass();
+            }
+            assert!(simulation.log_start(1) <= 1, "{left_ms}\n{}", simulation.trace());
+        });
+    }
+}
+
+#[test]
 fn a_size_limit_that_a_clamp_has_applied_is_on_probation() {
     play(4, async |simulation| {
         let spec = Spec {

@@ -305,7 +305,7 @@ impl<'a> Probations<'a> {
             }));
             suspects.retain(|suspect| match failure {
                 Some(_) => suspect.is_due,
-                None => watch.is_check_due(&suspect.unread, outlook),
+                None => watch.is_check_due(suspect, outlook),
             });
             suspects
         });

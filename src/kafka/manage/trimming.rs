@@ -78,6 +78,7 @@ impl TrimController<'_> {
             Some(owner) => {
                 let mut declared = TrimmedTopic::new(record.policy.trim?, record.policy.readers.clone());
                 declared.terms.obstacle = self.obstacle_of_owner(topic, owner, record);
+                declared.is_on_probation = record.remembered.probation.is_some();
                 declared
             }
             None => {

@@ -41,8 +41,8 @@ struct PartitionWatch {
     size: Option<(Range<i64>, i64)>,
     /// The bytes of a record in the heaviest growth between two polls, and the end of that growth.
     heaviest: (i64, i64),
-    /// The unread offsets that last went to the guard's check, and when, ms.
-    checked: Option<(Range<i64>, i64)>,
+    /// The log start and the unread offsets that last went to the guard's check, and when, ms.
+    checked: Option<((i64, Range<i64>), i64)>,
 }
 
 /// What a fetch from the position of a reader has brought.
@@ -76,6 +76,7 @@ pub(crate) struct Outlook {
 #[derive(Debug, Clone)]
 pub(crate) struct Suspect {
     pub unread: Unread,
+    log_start: i64,
     /// The `retention.ms` that it needs at least, if the limit is too low.
     pub ms: Option<i64>,
     /// The same of `retention.bytes`.
@@ -181,6 +182,7 @@ impl ProbationWatch {
         let exceeds_size = by_size.is_some_and(|limit| average > limit);
         (age_ms.is_some() || by_size.is_some() || is_unknown).then(|| Suspect {
             unread: unread.clone(),
+            log_start: slowest.log_start,
             ms: age_ms.and(age_ms.max(limits.retention_ms)),
             bytes: by_size
                 .filter(|_| exceeds_size || age_ms.is_none())
@@ -189,18 +191,24 @@ impl ProbationWatch {
         })
     }
 
-    /// Whether a suspect is to be checked now, which it is not if the same offsets have just been.
-    pub fn is_check_due(&mut self, unread: &Unread, outlook: Outlook) -> bool {
-        let checked = &mut self.partitions.entry(unread.partition).or_default().checked;
+    /// Whether a suspect is to be checked now, which it is not if the same offsets have just been. A new log start
+    /// counts as other offsets, because a deleted record may have been the one at which a pass stops.
+    pub fn is_check_due(&mut self, suspect: &Suspect, outlook: Outlook) -> bool {
+        let now = (suspect.log_start, suspect.unread.offsets.clone());
+        let checked = &mut self
+            .partitions
+            .entry(suspect.unread.partition)
+            .or_default()
+            .checked;
         let is_recent =
             |at_ms: i64| (0..outlook.margin_ms / 4).contains(&outlook.now_ms.saturating_sub(at_ms));
         if checked
             .as_ref()
-            .is_some_and(|(offsets, at_ms)| *offsets == unread.offsets && is_recent(*at_ms))
+            .is_some_and(|(offsets, at_ms)| *offsets == now && is_recent(*at_ms))
         {
             return false;
         }
-        *checked = Some((unread.offsets.clone(), outlook.now_ms));
+        *checked = Some((now, outlook.now_ms));
         true
     }
 }
@@ -278,6 +286,16 @@ mod tests {
             watch.suspect(&first, None, at(last_young_ms + 1)).unwrap().ms,
             Some(HOUR_MS)
         );
+    }
+
+    #[test]
+    fn a_suspect_is_checked_again_at_once_only_if_its_log_start_has_moved() {
+        let (mut watch, outlook) = (ProbationWatch::default(), outlook(None, Some(1_000), 0));
+        let are_due = [0, 0, 5, 5].map(|log_start| {
+            let suspect = watch.suspect(&slowest(log_start, 10..20), None, outlook);
+            watch.is_check_due(&suspect.unwrap(), outlook)
+        });
+        assert_eq!(are_due, [true, false, true, false]);
     }
 
     #[test]

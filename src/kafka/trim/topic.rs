@@ -16,6 +16,7 @@ use super::decide::{TrimLimits, TrimStep};
 use super::examine::ExaminedPartition;
 use crate::ages::TopicAgeSettings;
 use crate::observe::state::{ClusterState, LogOffsets};
+use crate::probation::watch::RAISE_MS;
 
 /// The spec of a topic with `trim`, and what its manager knows of it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,6 +27,8 @@ pub struct TrimmedTopic {
     /// By declared reader and partition, the offset below which records arrived before its `behindAtMost`. A plan
     /// has none, and shows what goes once that time has passed.
     pub arrived: BTreeMap<String, Vec<i64>>,
+    /// Whether the former limits have to return before a pass reaches an unread record.
+    pub is_on_probation: bool,
 }
 
 /// What limits a trim beside its policy.
@@ -60,6 +63,7 @@ impl TrimmedTopic {
             readers,
             terms: TrimTerms::default(),
             arrived: BTreeMap::new(),
+            is_on_probation: false,
         }
     }
 
@@ -146,7 +150,11 @@ impl TrimmedTopic {
     pub(crate) fn limits(&self, settings: &TopicAgeSettings, now_ms: i64) -> TrimLimits {
         let coming = self.terms.coming_retention_ms.filter(|ms| *ms >= 0);
         let retention_ms = settings.retention_ms().into_iter().chain(coming).min();
-        let later_ms = now_ms.saturating_add(self.headroom_ms(settings));
+        // Trim may take the record at which a pass stops, and the former limits then need time to return.
+        let raise_ms = retention_ms
+            .filter(|_| self.is_on_probation)
+            .map(|ms| (2 * RAISE_MS).min(ms / 2));
+        let later_ms = now_ms.saturating_add(self.headroom_ms(settings).max(raise_ms.unwrap_or(0)));
         TrimLimits {
             young_from_ms: now_ms.saturating_sub(self.policy.older_than_ms),
             future_from_ms: now_ms.saturating_add(CLOCK_TOLERANCE_MS),
