@@ -112,7 +112,7 @@ pub struct Totals {
     pub records_lost_with_power: u64,
     /// On the engine, the histories in which a restart has made an intended difference, which ends their comparison.
     pub intended_differences: u64,
-    /// Those of them in which the restart has forgotten the rate of appends.
+    /// The histories among `intended_differences` in which the restart has forgotten the rate of appends.
     pub forgotten_rates: u64,
 }
 

@@ -22,7 +22,8 @@ struct Report {
 pub(super) struct Repeats(BTreeMap<(String, usize), Vec<Report>>);
 
 impl Repeats {
-    pub fn report(&mut self, loss: &ReaderLoss, at_ms: i64) -> Checked {
+    /// `log_start` is that of the log which the partition has now.
+    pub fn report(&mut self, loss: &ReaderLoss, log_start: i64, at_ms: i64) -> Checked {
         let earlier = self
             .0
             .entry((loss.reader.clone(), loss.partition as usize))
@@ -32,8 +33,9 @@ impl Repeats {
         if let Some(report) = earlier.iter().find(overlaps) {
             return Err(Breach::ReportedTwice.because(format_args!("{loss:?} after {report:?}")));
         }
-        // Skipped records are still in the log, and a group that goes back to them can lose them.
-        earlier.extend((!loss.is_skipped).then_some(Report {
+        // Offsets that the log still has can be lost later: a group has skipped them, or the report is on a log that
+        // was replaced during the poll.
+        earlier.extend((!loss.is_skipped && offsets.end <= log_start).then_some(Report {
             offsets,
             at_ms,
             is_stored: false,

@@ -80,6 +80,8 @@ pub struct Reports {
     /// By partition, the commits and the highest log start.
     commits: [Commits; PARTITIONS],
     highest_starts: [i64; PARTITIONS],
+    /// The starts of the logs that the topic has now.
+    starts: [i64; PARTITIONS],
     /// By partition, the newest timestamp of a record that is gone.
     newest_deleted_ms: [i64; PARTITIONS],
     /// By group, each time at which its commits were removed.
@@ -251,6 +253,7 @@ impl Reports {
             .unwrap_or(0);
         self.newest_deleted_ms[partition] = newest_ms.max(self.newest_deleted_ms[partition]);
         self.highest_starts[partition] = start.max(self.highest_starts[partition]);
+        self.starts[partition] = start;
     }
 
     /// What a process had seen unread at its last complete poll, it has to report.
@@ -263,7 +266,7 @@ impl Reports {
     ) {
         self.debts.clear();
         self.repeats.forget(|_, _| true);
-        self.markers = Default::default();
+        (self.markers, self.starts) = Default::default();
         for (partition, (positions, log)) in positions.iter().zip(logs).enumerate() {
             let poll = self.poll_of(partition).filter(|_| !is_ours);
             let seen = poll.and_then(|poll| log.between(0, log.end_at(poll.began_ms)).last());
@@ -485,9 +488,13 @@ impl Ledger {
             return Err(Breach::FalseReport.because(format_args!("{kind:?} of {facts:?}")));
         }
         match (kind, facts) {
-            (EventKind::RecordsLost, EventFacts::Losses(losses)) if reporter.leads => losses
-                .iter()
-                .try_for_each(|loss| reports.repeats.report(loss, now_ms))?,
+            (EventKind::RecordsLost, EventFacts::Losses(losses)) if reporter.leads => {
+                for loss in losses {
+                    reports
+                        .repeats
+                        .report(loss, reports.starts[loss.partition as usize], now_ms)?;
+                }
+            }
             (EventKind::TopicChanged, EventFacts::Losses(_)) => reports.passed_ms = now_ms,
             (EventKind::MinAgeCut, EventFacts::Records(_)) => reports.young_ms = now_ms,
             (EventKind::LossAccepted | EventKind::DeletedBehindReader, EventFacts::Topic) => {

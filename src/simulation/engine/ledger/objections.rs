@@ -31,7 +31,7 @@ pub enum Certainty {
 pub struct Objections {
     /// By reader and partition, the unread records that a pass within the margin deletes only because of the change.
     pub losses: BTreeMap<(String, usize), i64>,
-    /// Those of the `losses` that take the margin of a stopped reader.
+    /// The `losses` that occur only within the longer margin of a stopped reader.
     pub late_losses: BTreeSet<(String, usize)>,
     /// The partitions on which a reader has more unread than a tighter size limit.
     pub oversized: BTreeSet<usize>,
