@@ -233,8 +233,8 @@ impl Publisher<'_> {
                 };
                 let trim = self.0.declared().trim(&topic, &record);
                 let spec = self.0.declared().spec(&topic, &record);
-                let entry = entry_of(writer, (resource, spec), topic_id, &record, trim);
-                let value = encoded(&entry);
+                let mut entry = entry_of(writer, (resource, spec), topic_id, &record, trim);
+                let value = encoded(&mut entry);
                 Some((topic, (entry, value)))
             });
         Ok(entries.collect())
@@ -333,10 +333,15 @@ fn entry_of(
     }
 }
 
-/// An entry that is too large would make its whole batch fail. In its place stands one that readers report as invalid.
-fn encoded(entry: &TopicEntry) -> Vec<u8> {
-    let value = serde_json::to_vec(entry).ok();
-    value
-        .filter(|value| value.len() <= MAX_VALUE_BYTES)
+/// An entry that is too large would make its whole batch fail. It loses its probation first, and then gives way to
+/// one that readers report as invalid.
+fn encoded(entry: &mut TopicEntry) -> Vec<u8> {
+    let fitting = |entry: &TopicEntry| {
+        serde_json::to_vec(entry)
+            .ok()
+            .filter(|value| value.len() <= MAX_VALUE_BYTES)
+    };
+    fitting(entry)
+        .or_else(|| entry.probation.take().and_then(|_| fitting(entry)))
         .unwrap_or_else(|| b"{}".to_vec())
 }

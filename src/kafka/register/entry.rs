@@ -136,9 +136,6 @@ impl TopicEntry {
             readers.uncommitted.len(),
             readers.skipped.len(),
             bounded.sum(),
-            self.probation
-                .as_ref()
-                .map_or(0, |probation| probation.readers.len()),
         ];
         texts.all(|text| text.len() <= MAX_TEXT_BYTES)
             && lists.into_iter().all(|length| length <= MAX_LISTED)
