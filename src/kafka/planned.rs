@@ -308,10 +308,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         let probation = self.known_probation(topic, known.record);
         let policy = policy.with_history(ChangeHistory {
             accepts_loss: acceptances.unspent(desired.accept_loss.as_deref()).is_some(),
-            failed_probation: probation
-                .failure_of(&limits(&desired.config))
-                .cloned()
-                .map(Box::new),
+            failed_probation: probation.failure_of(&limits(&desired.config)),
             ..policy.history.clone()
         });
         let table = TableEdit {

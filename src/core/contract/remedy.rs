@@ -53,9 +53,10 @@ sentences! {
         "Choose at least {}, start the group, or set a shorter safety margin with spec.readers.headroom",
         Vec::from_iter(lowest_safe.iter().map(SafeLimit::shown)).join(", ")
     );
-    RaiseForReader { limits: Vec<SafeLimit> } => format!(
-        "To cover what the reader has needed, choose {}; ignore that reader only if it may lose records",
-        Vec::from_iter(limits.iter().map(SafeLimit::shown)).join(" and ")
+    RaiseForReader { limits: Vec<SafeLimit>, can_be_ignored: bool } => format!(
+        "To cover what the reader has needed, choose {}{}",
+        Vec::from_iter(limits.iter().map(SafeLimit::shown)).join(" and "),
+        if can_be_ignored { "; ignore that reader only if it may lose records" } else { "" }
     );
     EndTransaction { open: OpenTransaction, topic: String, partition: i32, kind: ReaderKind, name: String } =>
         format!("The {}: {}", open.finding(kind, &name, partition), open.next_step(&topic, partition));

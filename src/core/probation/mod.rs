@@ -157,8 +157,9 @@ impl<Limits> Probation<Limits> {
     }
 
     /// The failure that bears on the check of these `declared` limits. An edit is checked afresh.
-    pub fn failure_of(&self, declared: &Overrides) -> Option<&ProbationFailure> {
-        self.blocking().filter(|failure| failure.declared == *declared)
+    pub fn failure_of(&self, declared: &Overrides) -> Option<Box<ProbationFailure>> {
+        let failure = self.blocking().filter(|failure| failure.declared == *declared);
+        failure.cloned().map(Box::new)
     }
 
     /// Keeps the lowerings whose former limits `keep_more` than those in force.

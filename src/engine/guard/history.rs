@@ -37,7 +37,7 @@ pub(super) fn change_history(
     let continues_repair = pending.is_some_and(|pending| is_repair(&pending.request_id));
     ChangeHistory {
         awaits_reader,
-        failed_probation: failure.cloned().map(Box::new),
+        failed_probation: failure,
         sets_back: match change {
             Change::Declare(declared) => continues_repair || is_repair(&declared.request_id),
             Change::Resume(_) => continues_repair,

@@ -67,12 +67,7 @@ impl TopicRecord {
 
     /// The failure that bears on the check of these declared settings.
     pub(crate) fn failed_probation(&self, declared: &Overrides) -> Option<Box<ProbationFailure>> {
-        let failure = self
-            .remembered
-            .probation
-            .as_ref()?
-            .failure_of(&limits(declared))?;
-        Some(Box::new(failure.clone()))
+        self.remembered.probation.as_ref()?.failure_of(&limits(declared))
     }
 
     /// Whether its limits rise with the readers of a probation that has failed.

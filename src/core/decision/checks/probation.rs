@@ -28,7 +28,11 @@ pub(super) fn check(facts: &Facts, _: &Findings) -> Option<Finding> {
     Some(if limits.is_empty() {
         finding
     } else {
-        finding.with_remedy(Remedy::RaiseForReader { limits })
+        let can_be_ignored = !facts.policy.required.contains(name);
+        finding.with_remedy(Remedy::RaiseForReader {
+            limits,
+            can_be_ignored,
+        })
     })
 }
 
