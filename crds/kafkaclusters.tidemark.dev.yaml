@@ -71,7 +71,7 @@ spec:
                 minItems: 1
                 type: array
               mode:
-                description: 'Observe (the default) changes nothing on the cluster: the status of each Topic shows what would be applied, and which reader would lose records. Manage applies what Topics declare.'
+                description: 'Observe (the default) changes none of your topics: the status of each Topic shows what would be applied, and which reader would lose records. Manage applies what Topics declare.'
                 enum:
                 - Observe
                 - Manage

@@ -6,7 +6,7 @@ metadata:
   name: prod
 spec:
   bootstrapServers: ["prod-kafka-bootstrap.kafka.svc:9093"]
-  mode: Observe                   # Observe (default) changes nothing | Manage applies Topics
+  mode: Observe                   # Observe (default) changes no topic | Manage applies Topics
   tls:                            # {} trusts the authorities of the system; absent is plaintext
     caSecretRef: {name: prod-cluster-ca-cert, key: ca.crt}
   sasl:

@@ -29,7 +29,7 @@ use super::ExitStatus;
 use super::output::{Tip, show};
 use crate::flags::backend::{Backend, BackendFlags};
 use crate::flags::given::PlanWords;
-use crate::flags::readers::IgnoredGroups;
+use crate::flags::readers::{IgnoredGroups, PublishedFlag};
 use crate::flags::rules::RulesFile;
 use crate::flags::shared::{StopSignals, read_token, runtime};
 
@@ -270,6 +270,8 @@ pub struct ConsoleCommand {
     #[command(flatten)]
     ignored: IgnoredGroups,
     #[command(flatten)]
+    published: PublishedFlag,
+    #[command(flatten)]
     rules: RulesFile,
     #[command(flatten)]
     console: ConsoleFlags,
@@ -300,8 +302,14 @@ impl ConsoleCommand {
             let engine = match backend {
                 Backend::Engine(engine) => Arc::new(engine.client()?),
                 Backend::Kafka(kafka) => {
-                    return kafka::serve(console, kafka, self.ignored.policy(), rules.unwrap_or_default())
-                        .await;
+                    return kafka::serve(
+                        console,
+                        kafka,
+                        self.ignored.policy(),
+                        rules.unwrap_or_default(),
+                        self.published,
+                    )
+                    .await;
                 }
             };
             if !self.ignored.ignored().is_empty() {

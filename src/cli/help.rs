@@ -130,6 +130,7 @@ fn essential(command: &str) -> Flags {
         "console" => &["kafka", "control", "console", "port"],
         "inspect" => &["verify", "plan", "set", "output"],
         "status" | "events" => &["kind", "output", "watch", "control"],
+        "withdraw" => &["topic", "resource", "unreadable", "kafka", "yes"],
         "demo" => &["console"],
         _ => &["control"],
     }
@@ -160,7 +161,10 @@ pub fn parse<T: Parser>(arguments: &[OsString]) -> Result<T, clap::Error> {
     match whole.try_get_matches_from_mut(arguments) {
         Ok(mut matches) => T::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut whole)),
         Err(help) if help.kind() == ErrorKind::DisplayHelp && arguments.iter().any(|word| word == "-h") => {
-            let summary = summarised(T::command()).mut_subcommands(summarised);
+            // The list of commands fills the screen without `help`.
+            let is_of_help = arguments.iter().any(|word| word == "help");
+            let summary = T::command().disable_help_subcommand(!is_of_help);
+            let summary = summarised(summary).mut_subcommands(summarised);
             Err(summary.try_get_matches_from(arguments).err().unwrap_or(help))
         }
         Err(error) => Err(with_kafka_tip(error, arguments)),

@@ -37,6 +37,7 @@ mod run;
 mod status;
 mod surveying;
 mod topics;
+mod withdraw;
 
 use tidemark_core::VERSION;
 
@@ -80,6 +81,8 @@ enum Command {
     Plan(plan::PlanCommand),
     /// Change or trim topics, unless a reader would lose records
     Apply(Box<apply::ApplyCommand>),
+    /// Remove published rules that no running manager has written
+    Withdraw(withdraw::WithdrawCommand),
     /// Write a Topic manifest for each existing topic
     Import(import::ImportCommand),
     /// Show size, slowest reader and advised retention of each topic
@@ -186,6 +189,7 @@ fn dispatch(cli: Cli) -> anyhow::Result<ExitStatus> {
         Command::Operator(command) => command.run(),
         Command::Plan(command) => command.run(),
         Command::Apply(command) => command.run(),
+        Command::Withdraw(command) => command.run(),
         Command::Import(command) => command.run(),
         Command::Topics(command) => command.run(),
         Command::Readers(command) => command.run(),

@@ -16,6 +16,7 @@ use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::backend::engine_survey;
 
 use crate::flags::backend::{Backend, without_user};
+use crate::flags::readers::PublishedFlag;
 use crate::flags::rules::{RulesFile, note_unmatched, topics_behind, topics_of};
 use crate::flags::shared::EngineAddress;
 use crate::output::progress_line::ProgressLine;
@@ -75,6 +76,7 @@ impl<'a> SurveySource<'a> {
         policy: ReadersPolicy,
         rules: &RulesFile,
         terms: AdviceTerms,
+        published: PublishedFlag,
     ) -> anyhow::Result<Self> {
         let connection = match backend {
             Backend::Engine(address) => {
@@ -85,7 +87,10 @@ impl<'a> SurveySource<'a> {
                 }
                 SurveyConnection::Engine(address, Box::new(address.client()?))
             }
-            Backend::Kafka(address) => SurveyConnection::Kafka(Box::new(address.client()?), Box::default()),
+            Backend::Kafka(address) => SurveyConnection::Kafka(
+                Box::new(address.client()?),
+                Box::new(Surveyor::with_register(published.register())),
+            ),
         };
         let rules = rules.policies()?;
         match &connection {

@@ -54,7 +54,7 @@ pub use leadership::Leadership;
 pub use observe::assumptions::{Assumption, assumptions};
 pub(crate) use observe::groups::ClusterGroups;
 pub use observe::groups::ReadersIncomplete;
-pub use observe::published::{Protection, Published};
+pub use observe::published::{Protection, Published, Successor};
 pub use observe::settings::fallback::{FALLBACK_RETENTION_MS, FALLBACK_WARNING, FallbackRisk};
 pub use observe::settings::{describe, describe_broker, describe_topic, overrides};
 pub use observe::snapshot::{POLL_INTERVAL, until_next_poll};

@@ -40,7 +40,7 @@ use crate::probation::readers_and_logs;
 use crate::survey::freed::count_whole_segments;
 use crate::topic::record::TopicRecord;
 use crate::trim::compacted::TableEdit;
-use crate::{CheckedChange, ClusterState, PlanError, can_clamp};
+use crate::{CheckedChange, ClusterState, PlanError, Successor, can_clamp};
 
 /// Settings that a sentence names.
 const MAX_NAMED_KEYS: usize = 10;
@@ -82,12 +82,12 @@ impl<'a> KnownSpec<'a> {
         }
     }
 
-    /// The resource whose published rules `desired` replaces. A command publishes nothing, so it replaces none.
-    fn successor(self, desired: &DesiredTopic) -> Option<&Owner> {
-        desired
-            .owner
-            .as_ref()
-            .filter(|_| self.applier != Applier::Command)
+    /// The resource whose published rules `desired` replaces.
+    fn successor(self, desired: &DesiredTopic) -> Successor<'_> {
+        match (&desired.owner, self.applier) {
+            (Some(owner), Applier::Command) => Successor::Applied(owner),
+            (owner, _) => owner.as_ref().into(),
+        }
     }
 
     /// Whether this answer to a validation shows that the change itself would fail.
@@ -326,10 +326,10 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             Ok(mut facts) => {
                 offsets_retention_ms = facts.readers.offsets_retention_ms;
                 let former = &known.record.policy.readers;
-                facts.former_min_age_ms = match known.has_policies {
-                    true => former.min_age_ms,
-                    false => replaced_min_age_ms,
-                };
+                facts.former_min_age_ms = former
+                    .min_age_ms
+                    .filter(|_| known.has_policies)
+                    .max(replaced_min_age_ms);
                 if is_table {
                     facts.logs.key_loss.get_or_insert(KeyLoss::AfterCompaction);
                 }
@@ -362,7 +362,9 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         if let Some(ms) = offsets_retention_ms {
             verdict.note_offsets_retention(ms);
         }
-        if known.successor(desired).is_some() || self.state.published.of(topic).is_empty() {
+        if matches!(known.successor(desired), Successor::Planned(_))
+            || self.state.published.of(topic).is_empty()
+        {
             review.warnings.extend(self.forgotten(topic, &policy));
         }
         match Box::pin(self.stateful_streams(topic, review.partitions)).await {

@@ -197,6 +197,7 @@ pub fn of_engine(event: &EngineEvent) -> Option<TopicEvent> {
         EventKind::DeletedOutside => ("DeletedOutside", "Watch"),
         EventKind::MinAgeCut => ("MinAgeCut", "Watch"),
         EventKind::ProbationEnded => ("ProbationEnded", "Watch"),
+        EventKind::MinAgeWeakened => ("MinAgeWeakened", "Apply"),
         _ => return None,
     };
     Some(TopicEvent::new(

@@ -67,6 +67,7 @@ impl<S: Backend> Reconciler<S> {
 
         // The guard of the storage applies or blocks a lowering here. Its verdict is among the effects.
         let effects = self.act(&declaration, &observed, &plan).await;
+        declaration.share_paused_rules(self.storage.as_ref(), &plan, &observed, &effects);
         if effects.only_queued_edit(topic, &observed, &plan) && owners.is_backlogged(topic) {
             return Reconciliation::queued();
         }

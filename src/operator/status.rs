@@ -131,11 +131,17 @@ pub(crate) fn status(facts: &Facts<'_>, demand: Option<AllTopics>) -> (TopicStat
         facts.topic.metadata.generation.unwrap_or(0)
     };
     let (retention, storage) = (retention(facts), storage(facts));
-    let ready = ready(facts, &retention, &storage);
+    let mut ready = ready(facts, &retention, &storage);
     let brief = Brief {
         message: ready.message.trim_end_matches([' ', '.']).to_owned(),
         omits_warning: retention.has_warning,
     };
+    if let Some(why) = facts.own_topic().and_then(|found| found.unpublished.as_ref()) {
+        ready.message = format!(
+            "{}. Its minAge and readers bind no command, because they cannot be published: {why}",
+            brief.message
+        );
+    }
     status.weakened_min_age = retention.min_age;
     let findings = findings(facts, [ready, retention.finding, storage], demand);
     // A pipeline waits for `observedGeneration` and then reads `Ready` once, so the edit must have its verdict by then.

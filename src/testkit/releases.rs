@@ -347,3 +347,23 @@ pub fn metrics(page: &str) -> Facts {
     }
     facts
 }
+
+const LAST_RELEASE: &str = "00abdb22";
+
+/// The source tree of the last release, with its binary in `bin`. It is kept in `folder` for the next run.
+pub fn build_last_release(folder: &Path) -> PathBuf {
+    let tree = folder.join(LAST_RELEASE);
+    let lines = format!(
+        "mkdir -p \"$0/bin\" && git archive {LAST_RELEASE} | tar -x -C \"$0\" && cd \"$0\" && \
+         cargo build --locked --bin tidemark --target-dir built && mv built/debug/tidemark bin/ && rm -r built"
+    );
+    if !tree.join("bin/tidemark").exists() {
+        let mut build = std::process::Command::new("bash");
+        build
+            .args(["-euo", "pipefail", "-c", &lines])
+            .arg(&tree)
+            .current_dir(crate::peers::checkout());
+        assert!(build.status().expect("bash").success(), "{lines}");
+    }
+    tree
+}

@@ -14,7 +14,7 @@ use tidemark_protocol::client::Client;
 
 use crate::commands::until_printed;
 use crate::orders::{FIRST_NEW, HOUR, Orders, declared};
-use crate::support::kafka::{tool, tool_on};
+use crate::support::kafka::{CONFIGS, tool, tool_on};
 use crate::support::manual_clock::ManualClock;
 use crate::support::process::Start;
 use crate::support::temp::TempDir;
@@ -67,6 +67,16 @@ pub async fn each_is_named_and_enough(admin: &str, scram: Login<'_>, mutual_tls:
         until_printed(&command(line, mutual_tls, &file), code, acl);
         let printed = until_printed(&command(line, scram, &file), code, acl);
         assert_eq!(printed.contains("(ReadersIncomplete)"), code == 2, "{printed}");
+        if acl.contains("__tidemark_rules") {
+            let strict = |line: &str| command(&format!("{line} --strict"), scram, &file);
+            until_printed(&strict(PLAN), 1, "the rules in __tidemark_rules");
+            until_printed(
+                &strict(&format!("{} --yes", PLAN.replace("plan", "apply"))),
+                1,
+                "Nothing was applied",
+            );
+            until_printed(&strict("plan --topic orders --set retention.ms=-1"), 0, "orders");
+        }
         if code == 0 {
             let reset =
                 "{apiVersion: kafka.strimzi.io/v1, kind: KafkaTopic, metadata: {name: orders}, spec: {}}";
@@ -101,9 +111,16 @@ fn to_publish(admin: &str, home: &TempDir, command: impl Fn(&str) -> Start) {
     let topic =
         "{apiVersion: tidemark.dev/v1alpha1, kind: Topic, metadata: {name: orders}, spec: {minAge: 2d}}";
     std::fs::write(home.join("orders.yaml"), topic).unwrap();
+    until_printed(
+        &command("apply -f orders.yaml").directory(home.path()),
+        0,
+        "are not published",
+    );
     let run = command("run --topics orders.yaml --control 127.0.0.1:0").directory(home.path());
     let mut running = run.spawn(home.path());
     until_printed(&tidemark(["status"]).directory(home.path()), 0, "True");
+    let status = tidemark(["status", "-o", "json"]).directory(home.path());
+    until_printed(&status, 0, "bind no command");
     for operation in ["Create", "Write"] {
         let acl = format!("{operation} --topic '__tidemark_rules'");
         let log = eventually(&acl, TIMEOUT, || {
@@ -114,6 +131,26 @@ fn to_publish(admin: &str, home: &TempDir, command: impl Fn(&str) -> Start) {
         grant(admin, &log, &acl);
     }
     until_printed(&command(PLAN), 2, "has published minAge 2d");
+    eventually("the status to drop that", TIMEOUT, || {
+        (!status.run().contains("bind no command"))
+            .then_some(())
+            .ok_or("not yet")
+    });
+    assert!(running.stop().success());
+
+    let register = "--entity-type topics --entity-name __tidemark_rules";
+    let expiring = format!("--alter {register} --add-config cleanup.policy=delete");
+    tool_on(admin, CONFIGS).args(expiring.split(' ')).run();
+    let visible = "--add --allow-principal User:* --operation DescribeConfigs --topic __tidemark_rules";
+    tool_on(admin, ACLS).args(visible.split(' ')).run();
+    let mut running = run.spawn(home.path());
+    eventually("StateAtRisk", TIMEOUT, || {
+        running
+            .log()
+            .contains("StateAtRisk")
+            .then_some(())
+            .ok_or("not yet")
+    });
     assert!(running.stop().success());
 }
 

@@ -112,4 +112,21 @@ fn commands_and_a_restored_operator_know_what_the_operator_knew() {
     prints("plan --set retention.ms=30h", 2, "has published minAge 36h");
     delete(kube, "orders");
     prints("plan --set retention.ms=30h --ignore-group archive", 0, "orders");
+
+    // So does that of a Topic that is paused from its start, or only observed.
+    let restored = json!({"apiVersion": "tidemark.dev/v1alpha1", "kind": "Topic",
+        "metadata": {"name": "orders", "namespace": NAMESPACE, "annotations": {"tidemark.dev/paused": "true"}},
+        "spec": {"clusterRef": {"name": "prod"}, "minAge": "40h"}});
+    kube.apply(&restored.to_string());
+    prints("plan --set retention.ms=30h", 2, "has published minAge 40h");
+    delete(kube, "orders");
+    prints("plan --set retention.ms=30h --ignore-group archive", 0, "orders");
+    let mut observed = cluster.clone();
+    observed["spec"]["mode"] = "Observe".into();
+    kube.apply(&observed.to_string());
+    apply(kube, "orders", &spec("minAge: 44h, config: {retention.ms: 3d}"));
+    ready(kube, "orders", "False/ObserveOnly");
+    prints("plan --set retention.ms=30h", 2, "has published minAge 44h");
+    delete(kube, "orders");
+    prints("plan --set retention.ms=30h --ignore-group archive", 0, "orders");
 }

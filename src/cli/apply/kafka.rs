@@ -3,8 +3,8 @@ use std::sync::Arc;
 
 use anyhow::{anyhow, ensure};
 use tidemark_core::telemetry::clock::SystemClock;
-use tidemark_kafka::assumptions;
 use tidemark_kafka::manage::once::{ChangeEnd, OnceManager, RetriedRollbacks, TrimEnd};
+use tidemark_kafka::{Successor, assumptions};
 use tidemark_kafka_client::KafkaClient;
 use tidemark_log::fs::checkpoints::format_id;
 use tidemark_operator::resource::target::Target;
@@ -60,7 +60,12 @@ impl Applier for ClusterApplier<'_> {
         let candidates = plans.into_iter().map(|mut plan| {
             let name = Arc::from(plan.planned.topic.as_str());
             // The checks around the change go by the same rules as the plan.
-            let protection = state.protection(&name, &plan.desired.readers, None);
+            let successor = plan
+                .desired
+                .owner
+                .as_ref()
+                .map_or(Successor::None, Successor::Applied);
+            let protection = state.protection(&name, &plan.desired.readers, successor);
             plan.desired.readers = protection.policy.into_owned();
             plan.desired.readers.is_unwatched = true;
             if let Some(manager) = state.published.manager(&name) {
@@ -84,6 +89,10 @@ impl Applier for ClusterApplier<'_> {
 
     async fn add(&self, one: &Candidate) -> ChangeEnd {
         self.manager.add(one.change()).await
+    }
+
+    fn publisher(&self) -> Option<&OnceManager<KafkaClient>> {
+        Some(&self.manager)
     }
 
     fn retried_rollbacks(&self) -> RetriedRollbacks {

@@ -1,6 +1,7 @@
 //! `tidemark apply`: the plan of manifests, or of `--topic` and `--set`, a question, and then the change or one trim.
 //!
 //! `kafka` and `engine` plan and write, `progress` takes the writes to their end, and `render` says what came of them.
+//! On a Kafka cluster, `rules` then publishes those of the manifests.
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, IsTerminal as _, Write as _};
@@ -11,7 +12,8 @@ use tidemark_core::contract::{Outcome, SettingChange, Verdict};
 use tidemark_core::keys::effects::{effect, keeps_as_long};
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text::plural;
-use tidemark_kafka::manage::once::{ChangeEnd, OneChange, RetriedRollbacks, TrimEnd};
+use tidemark_kafka::manage::once::{ChangeEnd, OnceManager, OneChange, RetriedRollbacks, TrimEnd};
+use tidemark_kafka_client::KafkaClient;
 use tidemark_operator::resource::target::Target;
 use tokio_util::sync::CancellationToken;
 
@@ -19,6 +21,7 @@ use self::engine::EngineApplier;
 use self::kafka::ClusterApplier;
 use self::progress::Progress;
 use self::render::{Narrator, named as named_topics};
+use self::rules::AppliedRules;
 use crate::ExitStatus;
 use crate::flags::backend::{Backend, BackendFlags};
 use crate::flags::given::GivenFlags;
@@ -37,6 +40,7 @@ mod kafka;
 mod managed;
 mod progress;
 mod render;
+mod rules;
 
 const NOTHING_APPLIED: &str = "Nothing was applied.";
 
@@ -90,7 +94,7 @@ pub struct ApplyCommand {
     /// List every change, with its partitions and details
     #[arg(short, long)]
     verbose: bool,
-    /// Apply nothing if a setting was not checked
+    /// Apply nothing if a setting or the published rules were not checked
     #[arg(long)]
     strict: bool,
     #[command(flatten)]
@@ -157,6 +161,11 @@ trait Applier {
 
     /// Creates the topic, or gives it more partitions.
     async fn add(&self, one: &Candidate) -> ChangeEnd;
+
+    /// What publishes the rules of manifests. An engine stores them with each topic instead.
+    fn publisher(&self) -> Option<&OnceManager<KafkaClient>> {
+        None
+    }
 
     /// Returns a live view of the rollbacks that are being retried. An engine has none, because it checks and applies
     /// under one lock.
@@ -350,9 +359,17 @@ impl ApplyCommand {
                 "This command applies no part of a Topic whose plan fails: {topics}."
             ));
         }
+        let mut rules = AppliedRules::new(applier.publisher(), asking.manifests.as_ref());
+        rules.leave_out(due.iter().filter(|one| one.is_blocked()).map(Candidate::topic));
         due.retain(|one| !one.is_blocked() && one.writes());
         if !hindered.is_empty() {
             narrator.paragraph(&format!("Cannot be trimmed now: {hindered}."));
+        }
+        if due.is_empty()
+            && (status == ExitStatus::Done || self.skip_blocked)
+            && rules.publish(self.yes, &narrator).await?
+        {
+            return Ok(partly(status));
         }
         let so_far = if due.is_empty() { partly(status) } else { status };
         if self.gives_up(so_far, &due, &narrator) {
@@ -368,6 +385,7 @@ impl ApplyCommand {
             (due, blocked) = checked_again(applier, asking, due).await?;
             if !blocked.is_empty() {
                 status = ExitStatus::WouldBeRefused;
+                rules.leave_out(blocked.iter().map(Candidate::topic));
                 blocked
                     .into_iter()
                     .for_each(|one| narrator.blocked(one.plan.planned));
@@ -381,7 +399,12 @@ impl ApplyCommand {
             note("whatever manages a topic, such as Strimzi or Terraform, may set its settings back");
         }
         let progress = Progress::new(&narrator, self.skip_blocked);
-        Ok(match progress.run(applier, &due).await? {
+        let ended = progress.run(applier, &due).await;
+        if !progress.is_interrupted() {
+            rules.leave_out(progress.unapplied().into_iter());
+            rules.publish(true, &narrator).await?;
+        }
+        Ok(match ended? {
             ExitStatus::Done => partly(status),
             ended => ended,
         })
@@ -464,12 +487,12 @@ fn question(due: &[Candidate]) -> String {
     }
 }
 
-fn can_ask() -> bool {
+pub(crate) fn can_ask() -> bool {
     std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
 }
 
 /// Signals are not watched yet, so Ctrl-C ends the process here.
-fn confirm(question: &str) -> anyhow::Result<()> {
+pub(crate) fn confirm(question: &str) -> anyhow::Result<()> {
     write!(std::io::stderr(), "\n{question} [y/N] ").context("ask on the terminal")?;
     let mut answer = String::new();
     let read = std::io::stdin().lock().read_line(&mut answer);

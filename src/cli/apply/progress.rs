@@ -124,6 +124,19 @@ impl<'a> Progress<'a> {
         self.status()
     }
 
+    pub fn is_interrupted(&self) -> bool {
+        self.stop.is_cancelled()
+    }
+
+    /// The topics whose writes have not all come to a good end.
+    pub fn unapplied(&self) -> Vec<&'a str> {
+        let topics = self.topics.borrow();
+        let unapplied = topics
+            .iter()
+            .filter(|(_, progress)| **progress != TopicProgress::Done);
+        unapplied.map(|(topic, _)| *topic).collect()
+    }
+
     fn set(&self, one: &'a Candidate, progress: TopicProgress) {
         self.topics.borrow_mut().insert(one.topic(), progress);
     }

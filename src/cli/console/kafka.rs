@@ -7,6 +7,7 @@ use tidemark_console::serve::ConsoleContent;
 use tidemark_core::contract::{ReadersPolicy, WhenNone};
 use tidemark_core::telemetry::clock::SystemClock;
 use tidemark_kafka::manage::ClusterStorage;
+use tidemark_kafka::register::RegisterUse;
 use tidemark_kafka::{TopicRecord, TopicRecords};
 use tidemark_kafka_client::ClusterClient as _;
 use tidemark_operator::read_api;
@@ -19,6 +20,7 @@ use super::BoundConsole;
 use crate::ExitStatus;
 use crate::flags::backend::KafkaAddress;
 use crate::flags::kafka::with_progress;
+use crate::flags::readers::PublishedFlag;
 use crate::flags::rules::{note_unmatched, topics_of};
 
 /// How often the readers of the manifests are taken over.
@@ -30,6 +32,7 @@ pub(super) async fn serve(
     kafka: KafkaAddress<'_>,
     defaults: ReadersPolicy,
     rules: ReaderRules,
+    published: PublishedFlag,
 ) -> anyhow::Result<ExitStatus> {
     let client = kafka.client()?;
     let cluster = with_progress(kafka.bootstrap, client.describe_cluster()).await?;
@@ -37,7 +40,7 @@ pub(super) async fn serve(
     let storage = ClusterStorage::read_only(client, Some(cluster.id), Arc::new(SystemClock::new()));
     let storage = Arc::new(
         storage
-            .with_register(None)
+            .with_register(published.instead_of(RegisterUse::Observer))
             .showing_all_topics(defaults.clone())
             .with_rules(rules.policies().clone()),
     );

@@ -30,6 +30,36 @@ pub struct BackendFlags {
     connection: KafkaConnection,
 }
 
+/// `--kafka` with its credentials, for a command that has no other backend.
+#[derive(Debug, Clone, Args)]
+pub struct KafkaFlags {
+    /// The bootstrap servers of the Apache Kafka cluster, separated by commas
+    #[arg(
+        long,
+        visible_alias = "bootstrap-server",
+        env = "TIDEMARK_KAFKA",
+        value_name = "HOST:PORT"
+    )]
+    kafka: Option<String>,
+    #[command(flatten)]
+    connection: KafkaConnection,
+}
+
+impl KafkaFlags {
+    /// # Errors
+    /// Neither the flag nor the client properties name the cluster.
+    pub fn address(&self) -> anyhow::Result<KafkaAddress<'_>> {
+        let bootstrap = self.kafka.as_deref().filter(|servers| !servers.is_empty());
+        let Some(bootstrap) = bootstrap.or_else(|| self.connection.bootstrap_servers()) else {
+            anyhow::bail!("no Kafka cluster is given; name it with --kafka HOST:PORT");
+        };
+        Ok(KafkaAddress {
+            bootstrap,
+            connection: &self.connection,
+        })
+    }
+}
+
 /// What a command asks.
 #[derive(Debug, Clone, Copy)]
 pub enum Backend<'a> {

@@ -138,6 +138,10 @@ impl PlanWords {
                 }
             }
         }
+        if given.has("ignore_published") {
+            words.push("--ignore-published".to_owned());
+            reader_words.push("--ignore-published".to_owned());
+        }
         let of_cluster = words.iter().filter(|word| !word.starts_with("--control"));
         Self {
             words: words.join(" "),

@@ -5,6 +5,7 @@ use tidemark_core::contract::{IgnoredReader, ReadersPolicy, WhenNone};
 use tidemark_core::names::matches;
 use tidemark_core::telemetry::text;
 use tidemark_core::units;
+use tidemark_kafka::register::{Register, RegisterUse};
 
 use crate::output::note;
 
@@ -80,9 +81,32 @@ pub struct ReaderFlags {
     /// allow on an engine and refuse on a Kafka cluster when left out
     #[arg(long, value_enum, ignore_case = true, value_name = "POLICY")]
     when_none: Option<WithoutReaders>,
+    #[command(flatten)]
+    pub published: PublishedFlag,
+}
+
+/// Whether the register of a Kafka cluster counts.
+#[derive(Debug, Clone, Copy, Default, Args)]
+pub struct PublishedFlag {
     /// With --kafka: leave out who manages a topic, its minAge and its readers, as managers have published them
     #[arg(long)]
-    pub ignore_published: bool,
+    ignore_published: bool,
+}
+
+impl PublishedFlag {
+    /// How the register is read by a process that would otherwise read it in the `usual` way.
+    pub fn instead_of(self, usual: RegisterUse) -> RegisterUse {
+        if self.ignore_published {
+            RegisterUse::Overridden
+        } else {
+            usual
+        }
+    }
+
+    /// The register of a command.
+    pub fn register(self) -> Register {
+        Register::new(self.instead_of(RegisterUse::Command))
+    }
 }
 
 fn headroom_ms(text: &str) -> anyhow::Result<i64> {

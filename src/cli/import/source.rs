@@ -5,12 +5,14 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use anyhow::{Context, bail, ensure};
 use tidemark_core::contract::{DesiredTopic, ObservedTopic, Outcome, ReadersPolicy, TopicList};
+use tidemark_core::names::REGISTER_TOPIC;
 use tidemark_core::names::{self, matches};
 use tidemark_core::telemetry::text;
 use tidemark_kafka::planned::replicas;
 use tidemark_kafka::register::{Register, TopicEntry};
 use tidemark_kafka::{describe, overrides};
 use tidemark_kafka_client::ClusterClient;
+use tidemark_log::fs::checkpoints::format_id;
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::preview;
 use tidemark_protocol::admin::ConfigResource;
@@ -140,7 +142,16 @@ async fn of_kafka(
     };
     let (cluster, listed) = with_progress(bootstrap, listing).await?;
     let register = Register::default();
-    register.read(client).await;
+    if let Some(error) = register
+        .read(client)
+        .await
+        .err()
+        .filter(|error| !error.is_denied())
+    {
+        output::note(&format!(
+            "{REGISTER_TOPIC} cannot be read, so the manifests lack any published minAge: {error}"
+        ));
+    }
     let mut topics = Vec::new();
     for (name, metadata) in listed.into_iter().filter(|(name, _)| is_wanted(name, names)) {
         match metadata {
@@ -155,7 +166,7 @@ async fn of_kafka(
                 names::check(&name)
                     .with_context(|| format!("the cluster lists a topic {}", text::name(&name)))?;
                 let state = DesiredTopic {
-                    readers: published_rules(&name, &register.entries(&name, metadata.id)),
+                    readers: published_rules(&name, &register.entries(&name, &format_id(metadata.id))),
                     partitions: i32::try_from(metadata.partitions.len()).ok(),
                     replicas: replicas(&metadata),
                     ..DesiredTopic::default()

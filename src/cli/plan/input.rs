@@ -2,6 +2,7 @@
 use std::collections::BTreeMap;
 
 use tidemark_core::contract::{Outcome, ReadersPolicy, SettingChange, Verdict, WhenNone};
+use tidemark_core::decision::PUBLISHED_RULES;
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text;
 use tidemark_operator::backend::kafka::manifests::ManifestVersion;
@@ -159,6 +160,9 @@ fn without_values(topic: &str, verdict: Verdict) -> Verdict {
     if !verdict.warnings.is_empty() || verdict.endangered_reader().is_some() {
         bare.add_warning("the check has a warning that would show them".to_owned());
     }
+    if verdict.lacks_published_rules() {
+        bare.add_not_checked(PUBLISHED_RULES);
+    }
     if verdict.has_unchecked_setting() {
         bare.add_not_checked("what one of its settings deletes");
     } else if !verdict.not_checked.is_empty() {
@@ -222,6 +226,8 @@ pub struct PlanInput {
     pub defaults: Option<DefaultsChange>,
     /// By topic, the readers that its manifest declares, changed or not. They count for the defaults.
     pub declared_readers: BTreeMap<String, ReadersPolicy>,
+    /// With a base, the selected Topics that have rules to publish, changed or not.
+    pub with_rules: Vec<Declared>,
 }
 
 impl PlanInput {

@@ -18,6 +18,7 @@ use super::output::{columns, note, show};
 use crate::flags::backend::{Backend, BackendFlags};
 use crate::flags::engine_flags::duration;
 use crate::flags::readers::IgnoredGroups;
+use crate::flags::readers::PublishedFlag;
 use crate::flags::rules::RulesFile;
 use crate::flags::shared::runtime;
 use crate::surveying::{AdviceTerms, LastReadGroups, SurveySource};
@@ -90,6 +91,8 @@ pub struct ReadersCommand {
     #[command(flatten)]
     last_read: LastReadGroups,
     #[command(flatten)]
+    published: PublishedFlag,
+    #[command(flatten)]
     rules: RulesFile,
     #[command(flatten)]
     backend: BackendFlags,
@@ -109,7 +112,15 @@ impl ReadersCommand {
         runtime()?.block_on(async {
             let policy = self.last_read.over(ReadersPolicy::default());
             let terms = AdviceTerms::default();
-            let source = SurveySource::new(backend, SurveyDepth::Readers, policy, &self.rules, terms).await?;
+            let source = SurveySource::new(
+                backend,
+                SurveyDepth::Readers,
+                policy,
+                &self.rules,
+                terms,
+                self.published,
+            )
+            .await?;
             let poll = async || {
                 let mut polled = PolledRows::from_survey(&source.survey(&view.topics).await?);
                 if matches!(backend, Backend::Kafka(_)) {

@@ -16,7 +16,7 @@ use tidemark_engine::events::event_file::EventFile;
 use tidemark_kafka::TopicRecords;
 use tidemark_kafka::exporter::metrics::{ClusterMetrics, ClustersCollector};
 use tidemark_kafka::manage::{ClusterStorage, Declarations};
-use tidemark_kafka::register::RegisterWriter;
+use tidemark_kafka::register::{RegisterUse, RegisterWriter};
 use tidemark_kafka::{ChangeError, confirm_cluster};
 use tidemark_kafka_client::ClusterClient;
 use tidemark_log::fs::private;
@@ -49,7 +49,7 @@ const EVENT_STORE_INTERVAL: Duration = Duration::from_secs(1);
 enum RunMode {
     /// Apply the manifests
     Manage,
-    /// Change nothing: report what would be applied or blocked, and what others lower
+    /// Change no topic: report what would be applied or blocked, and what others lower
     Observe,
 }
 
@@ -119,7 +119,7 @@ impl Run {
             .with_metrics(metrics)
             .with_headroom_alert(config.headroom_alert)
             .with_event_history(history)
-            .with_register(Some(writer))
+            .with_register(RegisterUse::Manager(writer))
             .with_rules(rules.policies().clone())
             .showing_all_topics(Default::default());
         let storage = Arc::new(storage);
@@ -185,7 +185,7 @@ impl Run {
             tracing::warn!(%error, "cannot poll the cluster");
         }
         if let Some(why) = storage.why_unchanged().filter(|_| !self.managing.observes()) {
-            let tip = Tip("--mode observe changes nothing, and works on any cluster".to_owned());
+            let tip = Tip("--mode observe changes none of your topics, and works on any cluster".to_owned());
             return Err(anyhow!("{why}").context(tip));
         }
         // No Topic is read yet that they could be reported with.
@@ -214,7 +214,10 @@ fn register_writer(data: &Path, topics: &Path) -> anyhow::Result<RegisterWriter>
             let id = Uuid::new_v4();
             // Not through a link that was left in its place.
             let _absent = fs::remove_file(&file);
-            private::create_file(&file)?.write_all(format!("{id}\n").as_bytes())?;
+            let mut created = private::create_file(&file)?;
+            created.write_all(format!("{id}\n").as_bytes())?;
+            created.sync_all()?;
+            File::open(data)?.sync_all()?;
             id
         }
     };

@@ -62,7 +62,7 @@ Examples:
   tidemark run --topics ./topics --data /var/lib/tidemark --listen 127.0.0.1:19092
   tidemark run --default retention.ms=3d --check-interval 30s
   tidemark run --kafka broker:9092 --topics ./topics     topics of an Apache Kafka cluster; no engine is started
-  tidemark run --kafka broker:9092 --mode observe        the same statuses, events and metrics; nothing is changed
+  tidemark run --kafka broker:9092 --mode observe        the same statuses, events and metrics; no topic is changed
 
 Beside the first example, in another terminal:
   echo hello | kcat -b 127.0.0.1:9092 -t clicks -P

@@ -65,7 +65,7 @@ impl KafkaOpening<'_> {
 
     fn mode(&self) -> &'static str {
         if self.observes {
-            "observe: nothing is changed"
+            "observe: no topic is changed"
         } else {
             "manage: manifests are applied for as long as this runs"
         }

@@ -54,7 +54,10 @@ pub(super) async fn run(command: &TopicsCommand, backend: Backend<'_>) -> anyhow
         named = listed_topics(&client).await?;
         keep_matching(&mut named, &view.topics, |topic| topic)?;
     }
-    let (surveyor, clock) = (Surveyor::default(), SystemClock::new());
+    let (surveyor, clock) = (
+        Surveyor::with_register(command.published.register()),
+        SystemClock::new(),
+    );
     let request = SurveyRequest {
         topics: (!named.is_empty()).then(|| named.into_iter().map(Arc::from).collect()),
         trim_floor_ms: view.trim_older_than.map(millis),

@@ -19,6 +19,7 @@ use crate::flags::backend::BackendFlags;
 use crate::flags::engine_flags::duration;
 use crate::flags::given::{GivenFlags, PlanWords};
 use crate::flags::readers::IgnoredGroups;
+use crate::flags::readers::PublishedFlag;
 use crate::flags::rules::RulesFile;
 use crate::flags::shared::runtime;
 use crate::output::{note, show};
@@ -129,6 +130,8 @@ pub struct TopicsCommand {
     #[command(flatten)]
     last_read: LastReadGroups,
     #[command(flatten)]
+    published: PublishedFlag,
+    #[command(flatten)]
     rules: RulesFile,
     #[command(flatten)]
     backend: BackendFlags,
@@ -152,7 +155,15 @@ impl TopicsCommand {
                 trim_floor_ms: view.trim_older_than.map(millis),
                 outage_ms: view.outage.map(millis),
             };
-            let source = SurveySource::new(backend, SurveyDepth::Full, policy, &self.rules, terms).await?;
+            let source = SurveySource::new(
+                backend,
+                SurveyDepth::Full,
+                policy,
+                &self.rules,
+                terms,
+                self.published,
+            )
+            .await?;
             let survey = source.survey(&view.topics).await?;
             anyhow::Ok((survey, source.name().to_owned()))
         })?;

@@ -13,6 +13,8 @@ use crate::output::wrapped;
 
 /// The readers of one topic whose losses are listed.
 const MAX_READERS: usize = 10;
+/// The topics that a note names.
+const MAX_TOPICS: usize = 3;
 
 fn paragraph(lead: &str, words: &str, width: usize) -> String {
     format!("\n{}\n", wrapped(lead, &text::escaped(words), width))
@@ -52,11 +54,24 @@ pub(super) fn lossless(topics: &[&TopicOnDisk], lines: CommandLines<'_>, width: 
         is_unmanaged.then(|| {
             "Not checked where no resource declares the topic: readers without commits, and expired groups.".to_owned()
         }),
+        without_min_age(steps.iter().flat_map(|shared| shared.topics.iter().copied())),
         has_trim(false).then(FreeingStep::short_margin),
         has_trim(true).then(|| FreeingStep::DECLARED_TRIM.to_owned()),
     ];
     page.extend(notes.iter().flatten().map(|note| paragraph("", note, width)));
     page
+}
+
+/// The note on those of these topics whose steps no resource and no `minAge` binds.
+fn without_min_age<'a>(topics: impl Iterator<Item = &'a TopicOnDisk>) -> Option<String> {
+    let unbound = topics.filter(|topic| topic.edited_in.is_none() && !topic.has_min_age);
+    let names = Vec::from_iter(unbound.map(|topic| topic.name.clone()));
+    (!names.is_empty()).then(|| {
+        format!(
+            "No published minAge counts for {}, so one that only a manifest has does not bind these steps.",
+            text::first_of(names, MAX_TOPICS)
+        )
+    })
 }
 
 /// What the unread records of these topics would free, the most first, and last those that are kept for months.
@@ -76,6 +91,12 @@ pub(super) fn lossy(topics: &[&TopicOnDisk], lines: CommandLines<'_>, width: usi
     let words = "Only if that is not enough and the readers cannot catch up: these DELETE UNREAD RECORDS. A reader that stays \
                  behind loses more until you restore the limit:";
     let mut page = paragraph("", words, width);
+    let note = without_min_age(
+        found
+            .iter()
+            .filter(|(topic, ..)| topic.step.is_none())
+            .map(|(topic, ..)| *topic),
+    );
     for (topic, step, bytes) in found {
         let mut losses = Vec::from_iter(step.losses.iter().take(MAX_READERS).map(loss));
         let further = step.losses.len().saturating_sub(MAX_READERS);
@@ -101,6 +122,7 @@ pub(super) fn lossy(topics: &[&TopicOnDisk], lines: CommandLines<'_>, width: usi
         }
         page.push_str(&entry(&effect, &next, width));
     }
+    page.extend(note.map(|note| paragraph("", &note, width)));
     page
 }
 

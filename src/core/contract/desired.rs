@@ -2,6 +2,9 @@
 //! query of `DELETE`.
 //!
 //! A misspelt limit that is silently dropped is how data gets lost, so unknown fields are refused here.
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
@@ -140,13 +143,24 @@ pub struct ReadersPolicy {
     /// Set for one check by the storage that has the pending change; no part of a declaration.
     #[serde(skip)]
     pub history: ChangeHistory,
-    /// Set for one check on a Kafka cluster: the readers that are known only from its register. Any client may write
-    /// there, so they keep records, and are no lasting readers.
+    /// Set for one check on a Kafka cluster: what its register says of readers.
     #[serde(skip)]
-    pub published: Vec<(ReaderKind, String)>,
+    pub published: Option<Arc<PublishedReaders>>,
     /// Set for one check on a Kafka cluster: no manager will watch the readers after the change.
     #[serde(skip)]
     pub is_unwatched: bool,
+}
+
+/// The readers that the register of a Kafka cluster adds to a policy. Any client may write there, so a reader that is
+/// known from nowhere else keeps records, and is no lasting reader.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct PublishedReaders {
+    /// The groups that an entry requires.
+    pub required: BTreeSet<String>,
+    /// The groups and mirrors that only the register shows.
+    pub groups: BTreeSet<String>,
+    /// The declared readers that only the register has.
+    pub declared: BTreeSet<String>,
 }
 
 /// What is known of a change beside its values, and bears on its check.
@@ -192,12 +206,50 @@ impl ReadersPolicy {
         (self.on_loss, self.when_none) = (OnLoss::Allow, WhenNone::Allow);
     }
 
-    /// Whether a reader is among the [`published`](Self::published) ones. All kinds that can be listed share their names.
+    /// Whether only the register shows a reader. All kinds that can be listed share their names.
     pub fn is_published(&self, kind: ReaderKind, name: &str) -> bool {
-        let mut published = self.published.iter();
-        published.any(|(other, other_name)| {
-            other.can_be_listed() == kind.or_group().can_be_listed() && other_name == name
+        self.published.as_ref().is_some_and(|published| {
+            if kind.or_group().can_be_listed() {
+                published.groups.contains(name)
+            } else {
+                published.declared.contains(name)
+            }
         })
+    }
+
+    pub fn published_mut(&mut self) -> &mut PublishedReaders {
+        Arc::make_mut(self.published.get_or_insert_default())
+    }
+
+    /// Whether the policy or the register requires a group.
+    pub fn requires(&self, group: &str) -> bool {
+        self.required.iter().any(|name| name == group)
+            || self
+                .published
+                .as_ref()
+                .is_some_and(|published| published.required.contains(group))
+    }
+
+    /// The groups that the policy or the register requires.
+    pub fn required_groups(&self) -> impl Iterator<Item = &String> {
+        let published = self.published.iter().flat_map(|published| &published.required);
+        self.required.iter().chain(published)
+    }
+
+    /// Its `minAge`, and its required and declared readers, which bind others too.
+    #[must_use]
+    pub fn rules(&self) -> Self {
+        Self {
+            min_age_ms: self.min_age_ms,
+            required: self.required.clone(),
+            declared: self.declared.clone(),
+            ..Self::default()
+        }
+    }
+
+    /// Whether it has any of those [`rules`](Self::rules).
+    pub fn has_rules(&self) -> bool {
+        self.min_age_ms.is_some() || !self.required.is_empty() || !self.declared.is_empty()
     }
 
     /// Whether only a required or declared reader lets the change go on.

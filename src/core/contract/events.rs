@@ -76,6 +76,8 @@ event_kinds! {
     MinAgeCut,
     /// A Topic of a Kafka cluster was paused or deleted, so nothing follows the readers of its last lowering.
     ProbationEnded,
+    /// A Topic of a Kafka cluster takes over from an entry of the register that has a longer `minAge`.
+    MinAgeWeakened,
 }
 
 impl EventKind {
@@ -102,6 +104,7 @@ impl EventKind {
                 | Self::DeletedOutside
                 | Self::MinAgeCut
                 | Self::ProbationEnded
+                | Self::MinAgeWeakened
         )
     }
 }

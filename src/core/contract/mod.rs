@@ -33,7 +33,7 @@ pub use self::audience::Audience;
 pub use self::compaction::ObservedCompaction;
 pub use self::desired::{
     ChangeHistory, DeclaredReader, DeleteTopic, DeletionPolicy, DesiredTopic, IgnoredReader, OnLoss, Owner,
-    PartitionConfig, ReadersPolicy, WhenNone, merged,
+    PartitionConfig, PublishedReaders, ReadersPolicy, WhenNone, merged,
 };
 pub use self::events::{EngineEvent, EventKind, EventList};
 pub use self::explanation::{Attention, Disposition, Explanation};

@@ -171,6 +171,9 @@ pub struct ObservedTopic {
     /// Present while a lowering is on probation, or is blocked again after one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub probation: Option<ObservedProbation>,
+    /// On a Kafka cluster, why its `minAge` and its required and declared readers are not in the register.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unpublished: Option<String>,
     pub partitions: Vec<ObservedPartition>,
     /// On a Kafka cluster, the replicas of the partition that has fewest.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -22,7 +22,7 @@ pub use facts::{
 };
 pub use finding::Remarks;
 pub use followed_rules::under_rules;
-pub use render::WITHOUT_COMMITS;
+pub use render::{PUBLISHED_RULES, WITHOUT_COMMITS};
 pub use subject::deciding_in_words;
 pub use trim::{PartitionCut, TrimFacts};
 

@@ -10,8 +10,19 @@ use crate::reason::Reason;
 
 /// What no check on a Kafka cluster sees.
 pub const WITHOUT_COMMITS: &str = "readers without commits, unless readers.declared names them";
+/// What a check does not see if it may not read the register.
+pub const PUBLISHED_RULES: &str = "the minAge and the readers that managers publish";
 
 impl Verdict {
+    /// Whether it lets records go although the register could not be read.
+    pub fn lacks_published_rules(&self) -> bool {
+        self.verdict != Outcome::Refused
+            && self
+                .not_checked
+                .iter()
+                .any(|what| what.starts_with(PUBLISHED_RULES))
+    }
+
     /// Whether it rests on the readers that a Kafka cluster shows.
     pub fn rests_on_readers(&self) -> bool {
         self.not_checked.iter().any(|what| what == WITHOUT_COMMITS)

@@ -4,6 +4,7 @@
 //! that may be negative, lie beyond the log end or have been made on an earlier topic of the same name. What
 //! cannot be a position on this log is unknown, and an unknown position is taken to be the worst one.
 use std::borrow::Cow;
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use super::throwaway::{is_throwaway, is_uuid};
@@ -329,7 +330,7 @@ impl Role {
         if !kind.can_be_listed() {
             return Self::Counted;
         }
-        if policy.required.iter().any(|group| group == name) {
+        if policy.requires(name) {
             return Self::Required;
         }
         policy
@@ -442,18 +443,14 @@ pub fn counted_readers(readers: Vec<Reader>, policy: &ReadersPolicy) -> Vec<Coun
 
 /// Required groups that are not among `readers`.
 fn missing(readers: &[Reader], policy: &ReadersPolicy) -> Vec<Reader> {
-    let mut missing: Vec<Reader> = Vec::new();
-    for group in &policy.required {
-        let known = readers
-            .iter()
-            .filter(|reader| reader.kind.can_be_listed())
-            .chain(&missing)
-            .any(|reader| *reader.name == **group);
-        if !known {
-            missing.push(Reader::with_kind(ReaderKind::Required, group, []));
-        }
+    let mut required = policy.required_groups().peekable();
+    if required.peek().is_none() {
+        return Vec::new();
     }
-    missing
+    let listed = readers.iter().filter(|reader| reader.kind.can_be_listed());
+    let mut known = HashSet::<&str>::from_iter(listed.map(|reader| &*reader.name));
+    let missing = required.filter(|group| known.insert(group));
+    Vec::from_iter(missing.map(|group| Reader::with_kind(ReaderKind::Required, group, [])))
 }
 
 /// [`counted_readers`] for the guard, without copies.

@@ -12,7 +12,7 @@ use thiserror::Error;
 use crate::capacity::AllTopics;
 use crate::contract::{
     DeleteTopic, DesiredTopic, EngineEvent, NotApplied, ObservedTopic, OwnedTopic, Owner, Problem,
-    ProblemCode, Verdict,
+    ProblemCode, ReadersPolicy, Verdict,
 };
 use crate::reason::Reason;
 use crate::spec_rules::StorageKind;
@@ -199,6 +199,10 @@ pub trait Backend: Storage {
 
     /// Whether the Topic that owns the topic is paused, for a storage that repairs drift by itself.
     fn set_paused(&self, _topic: &str, _paused: bool) {}
+
+    /// What the paused Topic `owner` declares for the readers of a topic, which it need not own, for a storage that
+    /// publishes rules; `None` once it is applied or gone.
+    fn set_paused_rules(&self, _topic: &str, _owner: &Owner, _readers: Option<&ReadersPolicy>) {}
 
     /// What the Topic `owner` declares now, for a storage that trims, and tries a pending change, only on behalf of a
     /// Topic which it knows to exist; `None` where that one is invalid, paused or being deleted.

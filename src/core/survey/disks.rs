@@ -46,6 +46,9 @@ pub struct TopicOnDisk {
     /// Its limits in words.
     pub limits: Option<String>,
     pub is_kept_long: bool,
+    /// Whether a `minAge` is known for it.
+    #[serde(default)]
+    pub has_min_age: bool,
     /// Whether a Topic declares its settings, so that a command cannot change them.
     pub is_declared: bool,
     /// The Topic that its steps are edits of.
@@ -264,6 +267,7 @@ impl TopicOnDisk {
             bytes: 0,
             limits: render::limits(topic, ""),
             is_kept_long: topic.is_kept_long(),
+            has_min_age: topic.min_age_ms.is_some(),
             is_declared: topic.disk.as_ref().is_some_and(|disk| disk.is_declared),
             edited_in: topic.edited_in(),
             lossy_step: lossy_step.filter(|step| step.frees_bytes > 0),

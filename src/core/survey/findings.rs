@@ -1,5 +1,6 @@
 //! What stands out in a survey, each with a next step.
 use std::cmp::Reverse;
+use std::collections::HashMap;
 
 use serde::{Deserialize, Serialize};
 
@@ -107,7 +108,16 @@ pub(super) fn of_survey(survey: &Survey, flags: CommandLines<'_>) -> Vec<TopicFi
             is_full,
         };
         let findings = inspection.findings().into_iter();
-        ranked.extend(findings.map(|finding| (inspection.danger(&finding), finding)));
+        // Of two readers with one name, the first counts.
+        let readers = Vec::from_iter(topic.counted()).into_iter().rev();
+        let readers = HashMap::<_, _>::from_iter(readers.map(|reader| (&reader.name, reader)));
+        for finding in findings {
+            let reader = finding
+                .group
+                .as_ref()
+                .and_then(|group| readers.get(group).copied());
+            ranked.push((inspection.danger(&finding, reader), finding));
+        }
     }
     ranked.sort_by_key(|(danger, finding)| (*danger, Reverse(finding.bytes)));
     ranked.into_iter().map(|(_, finding)| finding).collect()
@@ -240,11 +250,7 @@ impl Inspection<'_> {
 
     /// How pressing a finding is, least first: a reader's loss, a loss within a day, an open transaction,
     /// stalled retention, the rest.
-    fn danger(&self, finding: &TopicFinding) -> (u8, i64) {
-        let reader = self
-            .topic
-            .counted()
-            .find(|reader| Some(&reader.name) == finding.group.as_ref());
+    fn danger(&self, finding: &TopicFinding, reader: Option<&ReaderSurvey>) -> (u8, i64) {
         match reader.map(|reader| (reader.lost(), reader.shown_headroom_ms())) {
             _ if finding.kind == FindingKind::OpenTransaction => (2, 0),
             _ if matches!(

@@ -1,13 +1,15 @@
-//! The topics in which brokers keep their own state. Only its owner may delete from one, so any limit is a danger.
+//! The topics in which brokers keep their own state, and the register. Only its owner may delete from one, so any limit is a danger.
 use serde::{Deserialize, Serialize};
 
 use super::{FindingKind, NextStep, RetentionLimits, TopicFinding};
 use crate::keys::{RETENTION_BYTES, RETENTION_MS};
+use crate::names::REGISTER_TOPIC;
+use crate::telemetry::text::plural;
 use crate::units::{show_bytes, show_duration_ms};
 
 /// Each topic with what it holds, and the settings that end its limits. Kafka creates the first two with `compact`. The
 /// third has `delete`, and its coordinator deletes what it no longer needs.
-const STATE: [(&str, &str, &str); 3] = [
+const STATE: [(&str, &str, &str); 4] = [
     (
         "__consumer_offsets",
         "the committed offsets of groups",
@@ -23,19 +25,35 @@ const STATE: [(&str, &str, &str); 3] = [
         "the positions of share groups",
         "retention.ms=-1,retention.bytes=-1",
     ),
+    (
+        REGISTER_TOPIC,
+        "the rules that protect topics",
+        "cleanup.policy=compact",
+    ),
 ];
 
-/// One of Kafka's own topics, with the limits that delete its records.
+/// One of Kafka's own topics or the register, with what puts its records at risk.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct InternalTopic {
     pub name: String,
     pub limits: RetentionLimits,
+    /// Present if the register has fewer replicas than the brokers give a new topic.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub few_replicas: Option<FewReplicas>,
+}
+
+/// The replicas of a topic, and `default.replication.factor` of the brokers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+pub struct FewReplicas {
+    pub count: i16,
+    pub default: i16,
 }
 
 impl InternalTopic {
-    pub fn names() -> [&'static str; 3] {
+    pub fn names() -> [&'static str; 4] {
         STATE.map(|(name, ..)| name)
     }
 
@@ -44,11 +62,36 @@ impl InternalTopic {
         (Self::names().contains(&name) && limits != RetentionLimits::default()).then(|| Self {
             name: name.to_owned(),
             limits,
+            few_replicas: None,
         })
     }
 
-    pub(super) fn finding(&self) -> Option<TopicFinding> {
+    pub fn has_limits(&self) -> bool {
+        self.limits != RetentionLimits::default()
+    }
+
+    /// Its limits go before its replicas.
+    pub fn finding(&self) -> Option<TopicFinding> {
         let (name, state, cure) = STATE.into_iter().find(|(name, ..)| *name == self.name)?;
+        let finding = |message, next_step| TopicFinding {
+            kind: FindingKind::StateAtRisk,
+            topic: self.name.clone(),
+            group: None,
+            bytes: 0,
+            message,
+            next_step,
+        };
+        if !self.has_limits() {
+            let FewReplicas { count, default } = self.few_replicas?;
+            let message = format!(
+                "it holds {state} in {}, and default.replication.factor is {default}; lowerings are blocked while it is offline",
+                plural(count, "replica")
+            );
+            return Some(finding(
+                message,
+                "add replicas with kafka-reassign-partitions.sh".to_owned().into(),
+            ));
+        }
         let by_age = self
             .limits
             .age_ms
@@ -61,17 +104,15 @@ impl InternalTopic {
         let command = format!(
             "kafka-configs.sh --bootstrap-server HOST:PORT --alter --entity-type topics --entity-name {name} --add-config {cure}"
         );
-        Some(TopicFinding {
-            kind: FindingKind::StateAtRisk,
-            topic: self.name.clone(),
-            group: None,
-            bytes: 0,
-            message: format!(
-                "it holds {state}, and its cleanup.policy has delete with {limits}; a broker that takes over as \
-                 coordinator lacks what was deleted"
-            ),
-            next_step: NextStep::with_command("end its limits with Kafka's own tool", command),
-        })
+        let effect = if name == REGISTER_TOPIC {
+            "the rules of a manager that has stopped, and those of tidemark apply, expire"
+        } else {
+            "a broker that takes over as coordinator lacks what was deleted"
+        };
+        Some(finding(
+            format!("it holds {state}, and its cleanup.policy has delete with {limits}; {effect}"),
+            NextStep::with_command("end its limits with Kafka's own tool", command),
+        ))
     }
 }
 

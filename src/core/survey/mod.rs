@@ -34,7 +34,7 @@ pub use diagnosis::{
 };
 pub use disks::{DirectorySurvey, SharedStep, TopicOnDisk};
 pub use findings::{FindingKind, TopicFinding};
-pub use internal::InternalTopic;
+pub use internal::{FewReplicas, InternalTopic};
 pub use limits::RetentionLimits;
 pub use losses::{Deletions, LossTracker, ReaderLoss, StoppedAt, after_a_loss, reset_to_earliest};
 pub use managed::{ManagedBy, ResourceKind};

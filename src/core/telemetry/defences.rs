@@ -36,6 +36,8 @@ pub enum Defence {
     PositionBounds,
     /// The former limits keep unread records after a lowering, on the engine too.
     Probation,
+    /// Nothing is deleted before the register has been read.
+    Register,
 }
 
 impl Defence {

@@ -187,6 +187,7 @@ impl Observer {
             .get(&record.name)
             .map(|pending| self.pending_change(pending));
         ObservedTopic {
+            unpublished: None,
             name: record.name.clone(),
             id: format_id(record.id),
             owner: record.owner.clone(),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tidemark_core::contract::{
     DesiredTopic, Disposition, ReadersPolicy, Remedy, SettingChange, Verdict, Warning,
 };
-use tidemark_core::decision::{Decision, Facts, decide};
+use tidemark_core::decision::{Decision, Facts, UnknownFact, decide};
 use tidemark_core::keys::effects::keeps_as_long;
 use tidemark_core::keys::{CLEANUP_POLICY, DELETE_RETENTION_MS, MIN_COMPACTION_LAG_MS, RETENTION_BYTES};
 use tidemark_core::reason::Reason;
@@ -175,6 +175,13 @@ pub(crate) async fn gather(
     };
     let mut facts = check.facts(tightening).await?;
     let is_in_transition = matches!(change, CheckedChange::Proposed(_)) && brokers != settings.brokers;
+    // A change that is in force is not taken back for a rule that may exist.
+    if matches!(change, CheckedChange::Proposed(_) | CheckedChange::Deletion) {
+        let doubt = state.published.doubt(topic);
+        facts
+            .unknown
+            .extend(doubt.map(|why| UnknownFact::Because(Reason::ReadersIncomplete, why)));
+    }
     facts.workaround = is_in_transition.then_some(Remedy::ChangePolicyFirst);
     Ok(facts)
 }

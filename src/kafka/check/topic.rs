@@ -159,7 +159,8 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             .listed
             .iter()
             .find_map(|reader| SkippedOffsets::describe(state.skipped(topic), topic, &reader.name, policy));
-        let restore = for_forgotten_groups(&facts, |group| state.has_never_committed(topic, group));
+        let never_committed = state.never_committed(topic);
+        let restore = for_forgotten_groups(&facts, |group| never_committed.contains(group));
         let remedies = &mut facts.readers.remarks.remedies;
         remedies.extend(restore.into_iter().chain(skipped.map(Remedy::Other)));
         if let Some(quota) = self.client.fetch_quota() {

@@ -8,6 +8,7 @@ use tidemark_core::remembered::Remembered;
 use tidemark_core::settings::Overrides;
 use tidemark_core::survey::DeclaredSpec;
 
+use super::paused_rules::PausedRules;
 use crate::observe::declared::DeclaredByTopic;
 use crate::observe::state::ClusterState;
 use crate::topic::record::TopicRecord;
@@ -75,6 +76,7 @@ pub(super) struct DeclaredTopics {
     pub undeclared: Undeclared,
     /// What is added to the readers of an undeclared topic.
     pub rules: Mutex<FollowedRules>,
+    pub paused: Mutex<PausedRules>,
 }
 
 impl DeclaredTopics {
@@ -84,6 +86,7 @@ impl DeclaredTopics {
             watched: Mutex::default(),
             undeclared: Undeclared::Hidden,
             rules: Mutex::default(),
+            paused: Mutex::default(),
         }
     }
 
@@ -98,7 +101,8 @@ impl DeclaredTopics {
         } else if let Undeclared::Shown(readers) | Undeclared::Watched(readers) = &self.undeclared
             && record == TopicRecord::default()
         {
-            record.set_readers(self.rules.lock().rules.over(topic, readers.clone()));
+            let readers = self.rules.lock().rules.over(topic, readers.clone());
+            record.set_readers(self.paused.lock().added_to(topic, readers));
         }
         record
     }

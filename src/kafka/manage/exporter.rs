@@ -13,6 +13,7 @@ use super::ClusterStorage;
 use super::declarations::Undeclared;
 use crate::exporter::metrics::ClusterMetrics;
 use crate::observe::snapshot::until_next_poll;
+use crate::register::RegisterUse;
 
 /// Polls a cluster for its metrics.
 #[derive(Debug)]
@@ -29,7 +30,7 @@ impl<C: ClusterClient> Exporter<C> {
     pub fn new(client: C, metrics: Arc<ClusterMetrics>, clock: Arc<dyn Clock>) -> Self {
         let storage = ClusterStorage::read_only(client, None, clock)
             .with_metrics(metrics)
-            .with_register(None);
+            .with_register(RegisterUse::Observer);
         storage.set_manages(false);
         let exporter = Self {
             storage,

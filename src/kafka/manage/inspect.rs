@@ -13,7 +13,7 @@ use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::spec_rules::StorageKind;
 use tidemark_core::storage::StorageError;
 use tidemark_core::storage::inspect::{ClusterSurvey, InspectStorage, Inspected, TopicDeclaration};
-use tidemark_core::survey::{ReaderSurvey, Survey, SurveyPage, SurveyQuery, TopicSurvey};
+use tidemark_core::survey::{InternalTopic, ReaderSurvey, Survey, SurveyPage, SurveyQuery, TopicSurvey};
 use tokio::sync::Mutex;
 
 use super::Manager;
@@ -149,7 +149,12 @@ async fn survey_topics(
     let surveyed = cluster.surveyor.survey(cluster.client(), now, &request, policy);
     let mut survey = Box::pin(surveyed).await;
     if query.advice && query.topics.is_empty() && query.after.is_none() && declared.shows_all() {
-        survey.internal_at_risk = Box::pin(internal_at_risk(cluster.client(), &now.state)).await;
+        survey.internal_at_risk = Box::pin(internal_at_risk(
+            cluster.client(),
+            &now.state.broker_ids(),
+            &InternalTopic::names(),
+        ))
+        .await;
     }
     manager
         .trim_controller()

@@ -16,7 +16,7 @@
 //! | what others have changed | `drift` |
 //! | trim and `maxAge` | `trimming`, over `trimmer` and `age_watch` |
 //! | what the cluster forgets: groups, topics, arrivals | `history` |
-//! | its entries in the register | `publisher` |
+//! | its entries in the register, and the rules of paused Topics | `publisher`, `paused_rules` |
 //! | metrics and events of readers | `reader_events` |
 //! | when a poll is made, and its steps | `observer`, `poller` |
 //! | a topic as its status shows it | `observed` |
@@ -43,6 +43,7 @@ mod mode;
 mod observed;
 mod observer;
 pub mod once;
+mod paused_rules;
 mod poller;
 mod probation;
 mod publisher;

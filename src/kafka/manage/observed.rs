@@ -80,6 +80,7 @@ pub async fn observed(
         }
     });
     Ok(ObservedTopic {
+        unpublished: None,
         name: topic.to_string(),
         id: format_id(metadata.id),
         owner: record.owner().cloned(),

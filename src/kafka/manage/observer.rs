@@ -4,7 +4,6 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::OptionFuture;
 use parking_lot::Mutex;
 use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::clock::Clock;
@@ -228,8 +227,10 @@ impl Observer {
         };
         let states = &self.scope.records.states;
         let polling = Box::pin(ClusterState::read(&self.client, polled, Some(states)));
-        let reading = OptionFuture::from(register.map(|register| register.read(&self.client)));
-        let mut state = futures::future::join(polling, reading).await.0?;
+        let mut state = match register {
+            Some(register) => register.read_beside(&self.client, polling).await?,
+            None => polling.await?,
+        };
         // Who declares nothing has no topics that could be mistaken for those of another cluster.
         if !self.scope.is_wide() {
             confirm_cluster(&self.scope.records, &state.cluster.id).await?;

@@ -3,6 +3,7 @@
 //! Both take the steps of a manager, with its permits. Nothing stays pending, and nothing is stored: the caller has
 //! the former settings, and is told of a change that could not be verified.
 mod additions;
+mod rules;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,6 +25,7 @@ use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::TryRecvError;
 use tokio_util::sync::CancellationToken;
 
+pub use self::rules::{ListedEntry, RegisterEdit};
 use super::changes::{Changes, LoweringRun};
 use super::decide::DeclaredSettings;
 use super::queue::MAX_CONCURRENT_CHANGES;
@@ -35,6 +37,8 @@ use tidemark_kafka_client::{BatchingClient, ClusterClient};
 
 use crate::edits::{apply_edit, edits};
 use crate::observe::snapshot::POLL_INTERVAL;
+use crate::register::Register;
+use crate::register::replacement::ManifestRules;
 use crate::topic::record::TopicRecord;
 use crate::topic::store::TopicRecords;
 use crate::write::error::confirm_cluster;
@@ -147,6 +151,8 @@ pub fn pause_for(left_ms: Option<i64>) -> Duration {
 pub struct OnceManager<C> {
     storage: ClusterStorage<C>,
     retried: RetriedRollbacks,
+    /// Only for what it writes there. Its checks go by the rules that their plans had.
+    register: Register,
 }
 
 impl<C: ClusterClient> OnceManager<C> {
@@ -162,7 +168,11 @@ impl<C: ClusterClient> OnceManager<C> {
         }
         let mode = &storage.cluster().mode;
         mode.set_assumes_apache_kafka(assumes_apache_kafka);
-        Self { storage, retried }
+        Self {
+            storage,
+            retried,
+            register: Register::default(),
+        }
     }
 
     /// Returns a live view of the rollbacks that are being retried.
@@ -197,6 +207,33 @@ impl<C: ClusterClient> OnceManager<C> {
     /// Creates the topic if it was planned as a new one, and otherwise gives it the desired number of partitions.
     pub async fn add(&self, change: OneChange<'_>) -> ChangeEnd {
         additions::add_once(&self.storage.manager, &change).await
+    }
+
+    /// What the register lacks of the rules of these manifests, whose topics exist.
+    ///
+    /// # Errors
+    /// A manifest has rules, and the register or its topic cannot be read.
+    pub async fn edit_for(&self, manifests: &[ManifestRules]) -> Result<RegisterEdit, StorageError> {
+        rules::edit_for(self.storage.cluster(), &self.register, manifests).await
+    }
+
+    /// The entries under the name of a topic, also those of a former topic of that name.
+    ///
+    /// # Errors
+    /// The register cannot be read.
+    pub async fn entries(&self, topic: &str) -> Result<Vec<ListedEntry>, StorageError> {
+        rules::listed(self.storage.cluster(), &self.register, topic).await
+    }
+
+    /// # Errors
+    /// The register cannot be created or written.
+    pub async fn edit_register(&self, edit: &RegisterEdit) -> Result<(), StorageError> {
+        rules::send(self.storage.cluster(), edit).await
+    }
+
+    /// Makes the register compacted if its records would expire. Returns what still puts it at risk, with the cure.
+    pub async fn secure_register(&self) -> Option<String> {
+        rules::secure(self.storage.cluster()).await
     }
 
     /// Watches the readers of these topics for their safety margin, and then gives each one round of trim. `waits` is

@@ -168,6 +168,7 @@ impl Manager {
         let client = self.cluster.client();
         let mut observed = Box::pin(observed(client, state, topic, metadata, record, sizes)).await?;
         observed.readers_policy.min_age_ms = record.last_min_age_ms();
+        observed.unpublished = self.cluster.why_unpublished(topic, record);
         Ok(Some(observed))
     }
 

@@ -29,7 +29,7 @@ use super::trimmer::Trimmer;
 use super::{Manager, history, inspect};
 use crate::exporter::metrics::ClusterMetrics;
 use crate::observe::snapshot::{POLL_INTERVAL, until_next_poll};
-use crate::register::RegisterWriter;
+use crate::register::RegisterUse;
 use crate::topic::reported::TrimAndMaxAge;
 use crate::topic::settings::SettingsHistory;
 use crate::topic::store::{NotDurable, TopicRecords, Unstored};
@@ -89,17 +89,17 @@ impl<C: ClusterClient> ClusterStorage<C> {
         self
     }
 
-    /// The same, which reads the register of the cluster with each poll. As a `writer` in the mode `Manage`, it also
-    /// [publishes](Self::publish) there.
+    /// The same, which reads the register of the cluster with each poll. A manager also [publishes](Self::publish)
+    /// there.
     #[must_use]
-    pub fn with_register(self, writer: Option<RegisterWriter>) -> Self {
-        self.cluster().states().use_register(writer);
+    pub fn with_register(self, used_by: RegisterUse) -> Self {
+        self.cluster().states().use_register(used_by);
         self
     }
 
-    /// Why the register cannot be read or written, if that does not pass by itself.
-    pub fn register_problem(&self) -> Option<String> {
-        self.cluster().register_problem()
+    /// What is wrong with the register, unless it passes by itself.
+    pub fn register_problems(&self) -> Vec<String> {
+        self.cluster().register_problems()
     }
 
     /// The same, which writes only while it holds the lease.
@@ -159,6 +159,11 @@ impl<C: ClusterClient> ClusterStorage<C> {
     pub fn declare(&self, declarations: Declarations) {
         if let Some(live) = &declarations.live_owners {
             self.cluster().confirmed.confirm_only(live);
+            self.cluster()
+                .declared()
+                .paused
+                .lock()
+                .retain(|owner| live.contains(&owner.uid));
         }
         self.cluster().declared().watch(declarations.watched);
         self.set_kafka_topics(declarations.kafka_topics);
@@ -378,6 +383,12 @@ impl<C: ClusterClient> Backend for ClusterStorage<C> {
     fn set_paused(&self, topic: &str, paused: bool) {
         let replace = |history: &mut SettingsHistory| std::mem::replace(&mut history.paused, paused);
         if self.cluster().settings(topic, replace) != paused {
+            self.cluster().states().changed.notify_one();
+        }
+    }
+
+    fn set_paused_rules(&self, topic: &str, owner: &Owner, readers: Option<&ReadersPolicy>) {
+        if self.cluster().declared().paused.lock().set(topic, owner, readers) {
             self.cluster().states().changed.notify_one();
         }
     }

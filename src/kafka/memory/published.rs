@@ -1,5 +1,5 @@
 //! The gone readers that other processes have published: how they count in a poll, and how a manager inherits them.
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
 use tidemark_core::contract::ReadersPolicy;
@@ -12,12 +12,9 @@ use tidemark_log::fs::checkpoints::format_id;
 use super::positions::LastPositions;
 use super::{DEFAULT_OFFSETS_RETENTION_MS, PolledTopic, TopicMemory};
 use crate::ClusterState;
-use crate::observe::published::{Publication, Published, PublishedTopic};
-use crate::register::contents::ForeignEntry;
-use crate::register::{Register, TopicEntry};
-
-/// The most writers whose entries count on one topic.
-const MAX_WRITERS: usize = 16;
+use crate::observe::published::{Publication, PublishedTopic};
+use crate::register::entry::{Flaw, MAX_WRITERS};
+use crate::register::{Register, RegisterUse, TopicEntry};
 
 /// What this process has of a topic itself.
 #[derive(Debug, Default)]
@@ -38,74 +35,74 @@ impl ClusterState {
         self.add_published_beside(register, now_ms, |_| OwnKnowledge::default());
     }
 
-    /// Notes what `register` has of the topics of this poll, none of which counts.
-    pub fn add_overridden(&mut self, register: &Register, now_ms: i64) {
-        let skipped = self.groups.skipped.clone();
-        self.add_published(register, now_ms);
-        self.groups.skipped = skipped;
-        self.published = Published {
-            overridden: std::mem::take(&mut self.published.topics),
-            ..Published::default()
-        };
-    }
-
     pub(crate) fn add_published_beside(
         &mut self,
         register: &Register,
         now_ms: i64,
         own: impl Fn(&str) -> OwnKnowledge,
     ) {
-        let view = register.view();
-        self.published.read = view.exists.clone().map(|exists| exists.map(drop));
-        self.published.is_for_manager = register.writer.is_some();
+        let (view, counts) = (register.view(), register.used_by != RegisterUse::Overridden);
+        if counts {
+            self.published.last_read = view.last_read.clone();
+            self.published.is_unknown = !view.is_known();
+            self.published.is_for_manager = register.writer().is_some();
+        }
         let mut found = Vec::new();
         for (topic, metadata) in &self.topics {
-            let mut entries = view.contents.of_topic(topic, now_ms).peekable();
-            if let (Ok(metadata), Some(_)) = (metadata, entries.peek()) {
-                let id = format_id(metadata.id);
-                let entries = entries.filter(|one| one.as_ref().is_none_or(|one| one.entry.topic_id == id));
-                found.push((Arc::clone(topic), Vec::from_iter(entries)));
+            if let (Ok(metadata), Some(_)) = (metadata, view.contents.of_name(topic, now_ms).next()) {
+                found.push((
+                    Arc::clone(topic),
+                    view.contents.of_topic(topic, &format_id(metadata.id), now_ms),
+                ));
             }
         }
         drop(view);
         for (topic, entries) in found {
-            let (own, count) = (own(&topic), entries.len());
-            let counted = entries.into_iter().flatten().take(MAX_WRITERS);
-            let publications = Vec::from_iter(counted.map(|one| self.publication(&topic, one, &own, now_ms)));
-            for one in &publications {
-                self.add_skipped(&topic, &one.entry, now_ms);
-            }
+            let own = own(&topic);
+            let too_many = (entries.len() > MAX_WRITERS).then_some(Flaw::TooManyWriters);
+            let flaw = too_many.or_else(|| entries.iter().find_map(|found| found.flaw));
+            let understood = entries
+                .into_iter()
+                .filter_map(|found| Some((found.entry?, found.is_live)));
+            let publications = understood
+                .take(MAX_WRITERS)
+                .map(|found| self.publication(&topic, found, &own, now_ms));
             let published = PublishedTopic {
-                has_unread: publications.len() < count,
-                publications,
+                publications: publications.collect(),
+                flaw,
             };
-            self.published.topics.insert(topic, published);
+            if counts {
+                self.add_skipped(&topic, &published.publications, now_ms);
+                self.published.topics.insert(topic, published);
+            } else {
+                self.published.overridden.insert(topic, published);
+            }
         }
     }
 
     fn publication(
         &self,
         topic: &Arc<str>,
-        one: ForeignEntry,
+        (entry, is_live): (Arc<TopicEntry>, bool),
         own: &OwnKnowledge,
         now_ms: i64,
     ) -> Publication {
         let mut gone = match own.has_inherited {
             true => Vec::new(),
-            false => self.gone_groups(topic, &one, now_ms),
+            false => self.gone_groups(topic, &entry, is_live, now_ms),
         };
-        gone.extend(self.gone_without_commits(topic, &one.entry, &gone, now_ms));
+        gone.extend(self.gone_without_commits(topic, &entry, &gone, now_ms));
         Publication {
-            is_replaced: !one.is_live && own.resource == Some(qualified_name(&one.entry.resource)),
-            is_live: one.is_live,
-            entry: one.entry,
+            is_replaced: !is_live && own.resource == Some(qualified_name(&entry.resource)),
+            is_live,
+            entry,
             gone,
         }
     }
 
     /// The groups of an entry whose commits the cluster no longer has.
-    fn gone_groups(&self, topic: &Arc<str>, one: &ForeignEntry, now_ms: i64) -> Vec<Reader> {
-        if !one.entry.readers.has_positions() {
+    fn gone_groups(&self, topic: &Arc<str>, entry: &TopicEntry, is_live: bool, now_ms: i64) -> Vec<Reader> {
+        if !entry.readers.has_positions() {
             return Vec::new();
         }
         let partitions = self.partition_count(topic);
@@ -113,16 +110,16 @@ impl ClusterState {
             // Only a process that follows the topic can tell what an election or an added partition means for them.
             leader_epochs: Vec::new(),
             partitions: i32::try_from(partitions).ok(),
-            ..one.entry.readers.clone()
+            ..entry.readers.clone()
         };
         // No writer is left to release a group. It counts while the log has a record that it is known not to have read.
         stored.positions.retain(|position| {
             let log_start = self.offsets(topic, position.partition).map_or(0, |log| log.start);
             let last = position.offset.saturating_add(position.spread.unwrap_or(0));
-            one.is_live || last.saturating_add(1) >= log_start || position.end > log_start
+            is_live || last.saturating_add(1) >= log_start || position.end > log_start
         });
         let policy = ReadersPolicy {
-            commit_last_read: one.entry.commit_last_read.clone(),
+            commit_last_read: entry.commit_last_read.clone(),
             ..ReadersPolicy::default()
         };
         let mut positions = LastPositions::default();
@@ -145,31 +142,43 @@ impl ClusterState {
             return Vec::new();
         }
         let shown = self.shown_readers(topic);
-        readers.0.retain(|one| {
-            !shown
+        let present = HashSet::<_>::from_iter(
+            shown
                 .iter()
                 .chain(gone)
-                .any(|other| one.is(other.kind, &other.name))
-        });
+                .map(|reader| (reader.kind, &*reader.name)),
+        );
+        readers
+            .0
+            .retain(|reader| !present.contains(&(reader.kind, reader.name.as_str())));
         let log = |partition| self.offsets(topic, partition);
         readers.as_gone(self.partition_count(topic), &ReadersPolicy::default(), log)
     }
 
-    /// Has changes wait for the offsets that the groups of an entry may have skipped.
-    fn add_skipped(&mut self, topic: &Arc<str>, entry: &TopicEntry, now_ms: i64) {
-        if entry.readers.skipped.is_empty() {
+    /// Has changes wait for the offsets that the groups of these entries may have skipped.
+    fn add_skipped(&mut self, topic: &Arc<str>, publications: &[Publication], now_ms: i64) {
+        let mut published = publications
+            .iter()
+            .flat_map(|one| &one.entry.readers.skipped)
+            .peekable();
+        if published.peek().is_none() {
             return;
         }
         let (shown, policy) = (self.shown_readers(topic), ReadersPolicy::default());
-        let skipped = entry.readers.skipped.iter().filter(|one| {
+        let mut known =
+            HashSet::<_>::from_iter(self.skipped(topic).iter().map(|one| (&one.group, one.partition)));
+        let skipped = published.filter(|one| {
             let log_start = self.offsets(topic, one.partition).map_or(0, |log| log.start);
             one.at_ms <= now_ms.saturating_add(CLOCK_TOLERANCE_MS)
                 && one.counts(&shown, &policy, log_start, now_ms)
-                && !self.has_skipped(topic, &one.group, one.partition)
+                && known.insert((&one.group, one.partition))
         });
         let skipped = Vec::from_iter(skipped.cloned());
-        let known = self.groups.skipped.entry(Arc::clone(topic));
-        known.or_default().extend(skipped);
+        self.groups
+            .skipped
+            .entry(Arc::clone(topic))
+            .or_default()
+            .extend(skipped);
     }
 }
 
@@ -198,7 +207,7 @@ impl TopicMemory {
     pub(crate) fn inherit(&mut self, poll: PolledTopic<'_>) {
         let PolledTopic { topic, state, .. } = poll;
         if self.has_inherited
-            || state.published.read != Some(Ok(()))
+            || !state.published.is_current()
             || state.groups.may_hide_groups()
             || state
                 .metadata(topic)

@@ -244,12 +244,17 @@ impl ClusterState {
         readers
     }
 
-    /// Whether a group is remembered on a topic only by its assignment.
-    pub(crate) fn has_never_committed(&self, topic: &str, group: &str) -> bool {
-        let groups = self.groups.uncommitted.get(topic);
-        let mut published = self.published.of(topic).iter().map(|one| &one.entry.readers);
-        groups.is_some_and(|groups| groups.contains(group))
-            || published.any(|readers| readers.uncommitted.iter().any(|one| one.name == group))
+    /// The groups that are remembered on a topic only by their assignment.
+    pub(crate) fn never_committed(&self, topic: &str) -> BTreeSet<&str> {
+        let own = self.groups.uncommitted.get(topic).into_iter().flatten();
+        let published = self
+            .published
+            .of(topic)
+            .iter()
+            .flat_map(|one| &one.entry.readers.uncommitted);
+        own.map(|group| &**group)
+            .chain(published.map(|reader| reader.name.as_str()))
+            .collect()
     }
 
     /// The offsets of a topic that groups may have skipped.

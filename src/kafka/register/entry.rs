@@ -1,9 +1,10 @@
 //! The records of the register. Any client may have written one, so each is validated. Unknown fields are skipped,
 //! because a later release may add some.
 use std::collections::BTreeSet;
+use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use tidemark_core::contract::DeclaredReader;
+use tidemark_core::contract::{DeclaredReader, ReadersPolicy};
 use tidemark_core::keys::effects::{is_deciding, rank};
 use tidemark_core::names;
 use tidemark_core::probation::Probation;
@@ -12,7 +13,9 @@ use tidemark_core::settings::Overrides;
 use tidemark_core::survey::{DeclaredSpec, ManagedBy};
 use tidemark_core::telemetry::text;
 
-pub(crate) const MAX_VALUE_BYTES: usize = 512 << 10;
+use super::contents::{MAX_BYTES, shown};
+
+const MAX_VALUE_BYTES: usize = 512 << 10;
 const MAX_WRITER_ID_BYTES: usize = 64;
 /// Of a name or a path.
 const MAX_TEXT_BYTES: usize = 4_096;
@@ -20,6 +23,48 @@ const MAX_TEXT_BYTES: usize = 4_096;
 const MAX_LISTED: usize = 4_096;
 /// Each declared reader costs a request.
 const MAX_DECLARED: usize = 64;
+/// Each pattern is tried on each group. A Topic has at most a quarter of these.
+const MAX_PATTERNS: usize = 1_024;
+/// The commits that the readers of an entry may stand for, and what each takes when it is restored, bytes.
+const MAX_COMMITS: usize = 1 << 20;
+const COMMIT_BYTES: usize = 32;
+/// The most writers whose entries count on one topic.
+pub(crate) const MAX_WRITERS: usize = 16;
+
+/// Why an entry does not count in full.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Flaw {
+    NotUnderstood,
+    TooLarge,
+    OverBudget,
+    TooManyWriters,
+}
+
+/// What the register has, as the end of a sentence.
+impl fmt::Display for Flaw {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NotUnderstood => write!(
+                formatter,
+                "an entry that is invalid, or of a later release of Tidemark"
+            ),
+            Self::TooLarge => write!(
+                formatter,
+                "an entry beyond the limit of {}, {MAX_LISTED} groups, {MAX_DECLARED} declared readers or {MAX_COMMITS} commits",
+                shown(MAX_VALUE_BYTES)
+            ),
+            Self::OverBudget => write!(
+                formatter,
+                "an entry beyond the memory limit of {} for all entries",
+                shown(MAX_BYTES)
+            ),
+            Self::TooManyWriters => write!(
+                formatter,
+                "entries of more writers than the limit of {MAX_WRITERS}"
+            ),
+        }
+    }
+}
 
 /// `TOPIC/WRITER`, and `/WRITER` for a heartbeat. So no writer has a key of another.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -95,30 +140,147 @@ pub struct TopicEntry {
     /// Plans go by it, and a successor without a state of its own inherits it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub probation: Option<Box<Probation<Overrides>>>,
+    /// Whether its writer does not manage the topic, and so says nothing of its readers.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_rules_only: bool,
+}
+
+/// The fields of an entry that every release writes alike.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct PlainFields {
+    topic_id: String,
+    writer: String,
+    resource: ManagedBy,
+    min_age_ms: Option<i64>,
+    #[serde(default)]
+    required: Vec<String>,
 }
 
 impl TopicEntry {
-    pub(crate) fn parse(value: &[u8]) -> Option<Self> {
-        if value.len() > MAX_VALUE_BYTES {
-            return None;
+    /// An entry with nothing but the rules of a policy.
+    pub(crate) fn of_rules(
+        topic_id: String,
+        writer: String,
+        resource: ManagedBy,
+        policy: &ReadersPolicy,
+    ) -> Self {
+        Self {
+            topic_id,
+            writer,
+            resource,
+            spec: DeclaredSpec::default(),
+            owned_keys: BTreeSet::new(),
+            trim_older_than_ms: None,
+            min_age_ms: policy.min_age_ms,
+            required: policy.required.clone(),
+            declared: policy.declared.clone(),
+            commit_last_read: Vec::new(),
+            readers: Remembered::default(),
+            probation: None,
+            is_rules_only: true,
         }
-        let mut entry: Self = serde_json::from_slice(value).ok().filter(Self::is_valid)?;
-        entry.writer = text::name(&entry.writer);
-        // These names are only ever shown.
-        for reader in &mut entry.declared {
-            reader.name = text::name(&reader.name);
-        }
-        entry.spec.partition_config.clear();
-        entry.spec.blocked_keys.retain(|key| is_deciding(key));
-        entry.spec.config.retain(|key, _| is_deciding(key));
-        for value in entry.spec.config.values_mut() {
-            *value = text::name(value);
-        }
-        entry.readers = published_readers(&entry.readers);
-        Some(entry)
     }
 
-    fn is_valid(&self) -> bool {
+    /// See [`ReadersPolicy::rules`].
+    pub fn rules(&self) -> ReadersPolicy {
+        ReadersPolicy {
+            min_age_ms: self.min_age_ms,
+            required: self.required.clone(),
+            declared: self.declared.clone(),
+            ..ReadersPolicy::default()
+        }
+    }
+
+    pub(crate) fn with_rules(self, policy: &ReadersPolicy) -> Self {
+        Self {
+            min_age_ms: policy.min_age_ms,
+            required: policy.required.clone(),
+            declared: policy.declared.clone(),
+            ..self
+        }
+    }
+
+    /// Whether it has something that no manifest says, and that only a manager can have seen.
+    pub(crate) fn has_history(&self) -> bool {
+        self.readers.has_positions()
+            || !self.readers.uncommitted.is_empty()
+            || !self.readers.skipped.is_empty()
+            || !self.spec.spent_acceptances.is_empty()
+            || self.probation.is_some()
+    }
+
+    /// An entry that is too large would make its whole batch fail. It loses its probation first, and then its readers,
+    /// which a field of the wrong type stands for, so that it is not taken for whole.
+    pub(crate) fn encoded(&self) -> Vec<u8> {
+        let fitting =
+            |value: serde_json::Result<Vec<u8>>| value.ok().filter(|value| value.len() <= MAX_VALUE_BYTES);
+        let without_probation = || Self {
+            probation: None,
+            ..self.clone()
+        };
+        let in_part = || {
+            serde_json::json!({"topicId": self.topic_id, "writer": self.writer, "resource": self.resource,
+                "minAgeMs": self.min_age_ms, "readers": "too large"})
+        };
+        fitting(serde_json::to_vec(self))
+            .or_else(|| fitting(serde_json::to_vec(&without_probation())))
+            .unwrap_or_else(|| in_part().to_string().into_bytes())
+    }
+
+    /// What is understood of the value of a record, and why that is not all.
+    pub(crate) fn parse(value: &[u8]) -> (Option<Self>, Option<Flaw>) {
+        if value.len() > MAX_VALUE_BYTES {
+            return (None, Some(Flaw::TooLarge));
+        }
+        let whole = serde_json::from_slice::<Self>(value).map_err(|_| Flaw::NotUnderstood);
+        match whole.and_then(Self::checked) {
+            Ok(entry) => (Some(entry), None),
+            Err(flaw) => (Self::parse_plain_fields(value), Some(flaw)),
+        }
+    }
+
+    fn parse_plain_fields(value: &[u8]) -> Option<Self> {
+        let mut fields: PlainFields = serde_json::from_slice(value).ok()?;
+        fields.required.truncate(MAX_LISTED);
+        fields.required.shrink_to_fit();
+        let entry = Self {
+            min_age_ms: fields.min_age_ms,
+            required: fields.required,
+            ..Self::of_rules(
+                fields.topic_id,
+                fields.writer,
+                fields.resource,
+                &ReadersPolicy::default(),
+            )
+        };
+        entry.checked().ok()
+    }
+
+    /// The entry with its texts fit to be shown, and without what counts for nothing.
+    fn checked(mut self) -> Result<Self, Flaw> {
+        if !self.is_within_limits() {
+            return Err(Flaw::TooLarge);
+        }
+        if self.min_age_ms.is_some_and(|ms| ms <= 0) || self.trim_older_than_ms.is_some_and(|ms| ms < 0) {
+            return Err(Flaw::NotUnderstood);
+        }
+        self.writer = text::name(&self.writer);
+        // These names are only ever shown.
+        for reader in &mut self.declared {
+            reader.name = text::name(&reader.name);
+        }
+        self.spec.partition_config = Vec::new();
+        self.spec.blocked_keys.retain(|key| is_deciding(key));
+        self.spec.config.retain(|key, _| is_deciding(key));
+        for value in self.spec.config.values_mut() {
+            *value = text::name(value);
+        }
+        self.readers = published_readers(&self.readers);
+        Ok(self)
+    }
+
+    fn is_within_limits(&self) -> bool {
         let ManagedBy {
             namespace,
             name,
@@ -132,7 +294,6 @@ impl TopicEntry {
             self.spec.spent_acceptances.len(),
             readers.positions.len(),
             self.required.len(),
-            self.commit_last_read.len(),
             readers.uncommitted.len(),
             readers.skipped.len(),
             bounded.sum(),
@@ -140,8 +301,61 @@ impl TopicEntry {
         texts.all(|text| text.len() <= MAX_TEXT_BYTES)
             && lists.into_iter().all(|length| length <= MAX_LISTED)
             && self.declared.len() <= MAX_DECLARED
-            && self.min_age_ms.is_none_or(|ms| ms > 0)
-            && self.trim_older_than_ms.is_none_or(|ms| ms >= 0)
+            && self.commit_last_read.len() <= MAX_PATTERNS
+            && self.commits() < MAX_COMMITS
+    }
+
+    /// The memory that it takes beside the characters of its texts, also for its commits once they are restored.
+    pub(crate) fn bytes_beside_texts(&self) -> usize {
+        /// What the allocator adds to a text or a list, and the least that a map takes.
+        const OVERHEAD: usize = 16;
+        const MAP_BYTES: usize = 640;
+        fn list<T>(items: &Vec<T>) -> usize {
+            items.capacity() * size_of::<T>() + items.len() * OVERHEAD
+        }
+        let map = |length: usize| length.min(1) * MAP_BYTES + length * 8 * OVERHEAD;
+        let (spec, readers) = (&self.spec, &self.readers);
+        let bounds = readers.position_bounds.iter();
+        let bounds = bounds.map(|bounds| {
+            list(&bounds.groups) + list(&bounds.least) + list(&bounds.spreads) + list(&bounds.lags)
+        });
+        let uncommitted = readers.uncommitted.iter().map(|reader| list(&reader.positions));
+        let probation = self.probation.iter().map(|probation| {
+            let former = probation
+                .lowerings
+                .iter()
+                .map(|lowering| map(lowering.former.len()));
+            let marks = probation.readers.iter().map(|reader| list(&reader.read_to));
+            let declared = probation
+                .failure
+                .iter()
+                .map(|failure| map(failure.declared.len()));
+            list(&probation.lowerings)
+                + list(&probation.readers)
+                + former.chain(marks).chain(declared).sum::<usize>()
+        });
+        let own = [
+            size_of::<Self>(),
+            map(spec.config.len()),
+            list(&spec.blocked_keys),
+            list(&spec.spent_acceptances),
+            map(self.owned_keys.len()) / 2,
+            list(&self.required),
+            list(&self.declared),
+            list(&self.commit_last_read),
+            list(&readers.positions),
+            list(&readers.position_bounds),
+            list(&readers.leader_epochs),
+            list(&readers.group_times),
+            list(&readers.uncommitted),
+            list(&readers.skipped),
+            self.commits() * COMMIT_BYTES,
+        ];
+        own.into_iter()
+            .chain(bounds)
+            .chain(uncommitted)
+            .chain(probation)
+            .sum()
     }
 
     /// Its probation, unless that is over or no manager could have made it.
@@ -159,7 +373,7 @@ impl TopicEntry {
     }
 
     /// The number of commits that its readers stand for. A few bytes of bounds can stand for any number.
-    pub(crate) fn commits(&self) -> usize {
+    fn commits(&self) -> usize {
         let bounds = self.readers.position_bounds.iter();
         let runs = bounds
             .flat_map(|bounds| &bounds.groups)

@@ -1,38 +1,35 @@
-//! The register: a compacted topic in which managers publish who manages each topic, what protects it, and its gone
-//! readers. This module reads it, without a consumer group, and never creates it.
+//! The register: a compacted topic in which managers and `tidemark apply` publish what protects each topic, who manages
+//! it, and its gone readers. This module reads it, without a consumer group, and never creates it.
 //!
-//! Any client may write there, so an entry only ever adds blocks (`observe::published`).
+//! Any client may write there, so an entry only ever adds blocks (`observe::published`). For the same reason, a register
+//! that could not be read whole is not an empty one.
 pub(crate) mod contents;
+mod cursor;
 pub(crate) mod entry;
+pub(crate) mod replacement;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
 use tidemark_core::names::REGISTER_TOPIC;
-use tidemark_kafka_client::{ClusterClient, ClusterError, NeededAcl, OffsetAt, TopicPartition};
-use tidemark_log::fs::checkpoints::format_id;
-use tidemark_log::record::batch::batches;
-use tidemark_log::record::records::OpenBatch;
+use tidemark_kafka_client::{ClusterClient, ClusterError, NeededAcl, TopicPartition};
 use tidemark_protocol::error_code::ErrorCode;
-use tokio::time::Instant;
-use uuid::Uuid;
+use tokio::time::{Instant, sleep, timeout};
 
-use self::contents::{Contents, Full};
-use self::entry::Key;
+use self::contents::Contents;
+use self::cursor::Cursor;
 pub use self::entry::TopicEntry;
+pub use self::replacement::ManifestRules;
 
-/// No command and no poll waits longer for the register.
+/// No poll waits longer for the register.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
-const FETCH_BYTES: i32 = 1 << 20;
-/// The size up to which a batch is decompressed, and that of all records of one read.
-const MAX_BATCH_BYTES: usize = 4 << 20;
-const MAX_READ_BYTES: usize = 256 << 20;
-/// After so long without a read, compaction may have removed tombstones that were not read.
-const MAX_PAUSE: Duration = Duration::from_hours(12);
+/// How long a first read is tried again, as while a leader is elected, and the pause before each attempt.
+const RETRY_FOR: Duration = Duration::from_secs(3);
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
 /// A process that publishes in the register.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,28 +42,82 @@ pub struct RegisterWriter {
     pub directory: Option<String>,
 }
 
-/// How far one register has been read.
-#[derive(Debug)]
-struct Cursor {
-    topic_id: Uuid,
-    log_start: i64,
-    next: i64,
-    read_at: Instant,
+/// Who reads the register, which decides how long a read may take and what comes of it.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum RegisterUse {
+    /// A command waits as long as any check does.
+    #[default]
+    Command,
+    /// A process that polls and publishes nothing reads on with its next poll.
+    Observer,
+    /// So does a writer, or a process that stands by for one. Its own entries are no news to it.
+    Manager(RegisterWriter),
+    /// With `--ignore-published`, entries are only named.
+    Overridden,
 }
 
-/// What the last read has found.
+/// How a read has ended.
+#[derive(Debug, Clone)]
+pub(crate) enum ReadOutcome {
+    Read,
+    Absent,
+    /// Kafka also denies a topic that does not exist.
+    Denied(ClusterError),
+    Failed(ClusterError),
+}
+
+/// What the reads have found.
 #[derive(Debug, Default)]
 pub(crate) struct RegisterView {
     pub contents: Contents,
-    /// Whether the cluster has a register, or why that or some of its records are unknown. `None` before the first read.
-    pub exists: Option<Result<bool, ClusterError>>,
+    /// `None` before the first read.
+    pub last_read: Option<ReadOutcome>,
+    /// The reads in a row that have failed.
+    pub failures: u32,
+    /// Whether a read was whole or denied. After a later failure, the contents still count.
+    pub has_been_read: bool,
+}
+
+impl RegisterView {
+    /// Whether a check may rest on the contents.
+    pub fn is_known(&self) -> bool {
+        self.has_been_read || self.is_absent()
+    }
+
+    fn is_absent(&self) -> bool {
+        matches!(self.last_read, Some(ReadOutcome::Absent))
+    }
+
+    fn seems_absent(&self) -> bool {
+        let is_unknown = |error: &ClusterError| error.code() == Some(ErrorCode::UnknownTopicOrPartition);
+        self.is_absent() || matches!(&self.last_read, Some(ReadOutcome::Failed(error)) if is_unknown(error))
+    }
+
+    /// `exists` is the answer of a read that has come to the end.
+    fn end_read(&mut self, exists: Result<bool, ClusterError>) {
+        let outcome = match (exists, self.contents.gap()) {
+            (Ok(false), _) => ReadOutcome::Absent,
+            (Ok(true), None) => ReadOutcome::Read,
+            (Ok(true), Some(gap)) => ReadOutcome::Failed(ClusterError::explained(
+                ErrorCode::MessageTooLarge,
+                gap.to_string(),
+            )),
+            (Err(error), _) if error.is_denied() => ReadOutcome::Denied(error),
+            (Err(error), _) => ReadOutcome::Failed(error),
+        };
+        self.has_been_read |= matches!(outcome, ReadOutcome::Read | ReadOutcome::Denied(_));
+        self.failures = match outcome {
+            ReadOutcome::Failed(_) => self.failures.saturating_add(1),
+            _ => 0,
+        };
+        self.last_read = Some(outcome);
+    }
 }
 
 /// The register of one cluster. Each read fetches what has been written since the one before.
 #[derive(Debug, Default)]
 pub struct Register {
-    /// This process, if it is a writer or stands by for one. Its own entries are no news to it.
-    pub(crate) writer: Option<RegisterWriter>,
+    pub(crate) used_by: RegisterUse,
     cursor: tokio::sync::Mutex<Option<Cursor>>,
     view: Mutex<RegisterView>,
 }
@@ -77,10 +128,17 @@ pub(crate) fn partition() -> TopicPartition {
 }
 
 impl Register {
-    pub(crate) fn new(writer: Option<RegisterWriter>) -> Self {
+    pub fn new(used_by: RegisterUse) -> Self {
         Self {
-            writer,
+            used_by,
             ..Self::default()
+        }
+    }
+
+    pub(crate) fn writer(&self) -> Option<&RegisterWriter> {
+        match &self.used_by {
+            RegisterUse::Manager(writer) => Some(writer),
+            _ => None,
         }
     }
 
@@ -88,21 +146,71 @@ impl Register {
         self.view.lock()
     }
 
-    /// The entries of the topic with this id.
-    pub fn entries(&self, topic: &str, id: Uuid) -> Vec<Arc<TopicEntry>> {
-        let (view, id) = (self.view(), format_id(id));
-        let entries = view.contents.of_topic(topic, 0).flatten().map(|one| one.entry);
-        entries.filter(|entry| entry.topic_id == id).collect()
+    /// What is understood of the entries of the topic with this id.
+    pub fn entries(&self, topic: &str, id: &str) -> Vec<Arc<TopicEntry>> {
+        let found = self.view().contents.of_topic(topic, id, 0);
+        Vec::from_iter(found.into_iter().filter_map(|found| found.entry))
     }
 
-    /// Reads up to the end. A failure is kept as a finding, beside what was read before it.
-    pub async fn read(&self, client: &impl ClusterClient) {
-        let reading = async { self.catch_up(client, &mut *self.cursor.lock().await).await };
-        let read = tokio::time::timeout(READ_TIMEOUT, Box::pin(reading)).await;
-        let late = || ClusterError::unsettled(format!("it was not read within {} s", READ_TIMEOUT.as_secs()));
-        let read = read.unwrap_or_else(|_| Err(late()));
-        self.view().exists =
-            Some(read.map_err(|error| error.needing(NeededAcl::Topic("Read", REGISTER_TOPIC))));
+    /// Reads it while a `poll` is made.
+    ///
+    /// # Errors
+    /// Those of the poll.
+    pub async fn read_beside<T, E>(
+        &self,
+        client: &impl ClusterClient,
+        poll: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, E> {
+        let was_absent = self.view().is_absent();
+        let reading = async {
+            if !was_absent {
+                self.read_for_poll(client).await;
+            }
+            Ok(())
+        };
+        let (polled, ()) = futures::future::try_join(poll, reading).await?;
+        // A broker that starts knows no topic, so its word counts only after the poll.
+        if self.view().seems_absent() {
+            self.read_for_poll(client).await;
+        }
+        Ok(polled)
+    }
+
+    async fn read_for_poll(&self, client: &impl ClusterClient) {
+        if self.used_by == RegisterUse::Command {
+            let _kept = self.read(client).await;
+        } else if timeout(READ_TIMEOUT, self.read(client)).await.is_err() {
+            let late =
+                ClusterError::unsettled(format!("it was not read within {} s", READ_TIMEOUT.as_secs()));
+            self.view().end_read(Err(client.fetch_quota().unwrap_or(late)));
+        }
+    }
+
+    /// Reads up to the end, however long a quota makes that take, and returns whether the cluster has a register.
+    ///
+    /// # Errors
+    /// The end was not reached. The outcome is also kept, beside what was read before.
+    pub async fn read(&self, client: &impl ClusterClient) -> Result<bool, ClusterError> {
+        let exists = Box::pin(self.read_with_retries(client)).await;
+        let exists = exists.map_err(|error| error.needing(NeededAcl::Topic("Read", REGISTER_TOPIC)));
+        self.view().end_read(exists.clone());
+        exists
+    }
+
+    async fn read_with_retries(&self, client: &impl ClusterClient) -> Result<bool, ClusterError> {
+        let (mut cursor, began) = (self.cursor.lock().await, Instant::now());
+        loop {
+            let exists = self.catch_up(client, &mut cursor).await;
+            let may_pass = exists.as_ref().is_err_and(ClusterError::is_transient);
+            let is_first = {
+                let view = self.view();
+                !view.has_been_read && view.failures == 0
+            };
+            if !may_pass || !is_first || began.elapsed() >= RETRY_FOR {
+                return exists;
+            }
+            sleep(RETRY_PAUSE).await;
+        }
     }
 
     async fn catch_up(
@@ -110,101 +218,33 @@ impl Register {
         client: &impl ClusterClient,
         known: &mut Option<Cursor>,
     ) -> Result<bool, ClusterError> {
-        let partition = partition();
-        let names = BTreeSet::from([Arc::clone(&partition.topic)]);
+        let names = BTreeSet::from([Arc::from(REGISTER_TOPIC)]);
         let metadata = match client.metadata(Some(&names)).await?.remove(REGISTER_TOPIC) {
             Some(Ok(metadata)) => metadata,
             Some(Err(error)) if error.code() != Some(ErrorCode::UnknownTopicOrPartition) => {
                 return Err(error);
             }
-            Some(Err(_)) | None => {
-                *known = None;
+            // One answer does not end the entries that were read.
+            _ if known.take().is_some() => return Err(ErrorCode::UnknownTopicOrPartition.into()),
+            _ => {
                 self.view().contents = Contents::default();
                 return Ok(false);
             }
         };
         // A fetch would keep looking for a leader.
         metadata.term(0).ok_or(ErrorCode::LeaderNotAvailable)?;
-        known.take_if(|cursor| cursor.topic_id != metadata.id || cursor.read_at.elapsed() > MAX_PAUSE);
-        if known.is_none() {
-            let earliest = BTreeMap::from([(partition.clone(), OffsetAt::Earliest)]);
-            let listed = client.list_offsets(&earliest).await.remove(&partition);
-            let log_start = listed.transpose()?.flatten().map_or(0, |listed| listed.offset);
-            self.view().contents = Contents::default();
-            *known = Some(Cursor {
-                topic_id: metadata.id,
-                log_start,
-                next: log_start,
-                read_at: Instant::now(),
-            });
-        }
-        if let Some(cursor) = known.as_mut()
-            && let Err(error) = self.fetch_to_end(client, cursor).await
-        {
-            // The log was cut, so the next read starts over.
-            known.take_if(|_| error.code() == Some(ErrorCode::OffsetOutOfRange));
-            return Err(error);
-        }
-        Ok(true)
-    }
-
-    async fn fetch_to_end(
-        &self,
-        client: &impl ClusterClient,
-        cursor: &mut Cursor,
-    ) -> Result<(), ClusterError> {
-        let (partition, mut end, mut bytes_left) = (partition(), None, MAX_READ_BYTES);
-        loop {
-            let from = cursor.next;
-            let fetched = client.fetch(&partition, from, FETCH_BYTES).await?;
-            if fetched.log_start > cursor.log_start {
-                cursor.log_start = fetched.log_start;
-                self.view().contents.drop_below(fetched.log_start);
-            }
-            self.take(&fetched.batches, &mut cursor.next, &mut bytes_left)
-                .map_err(|Full| {
-                    let why = "it holds more than is read; delete that topic, and the running managers write it anew";
-                    ClusterError::explained(ErrorCode::MessageTooLarge, why)
-                })?;
-            if cursor.next >= *end.get_or_insert(fetched.high_watermark) {
-                cursor.read_at = Instant::now();
-                return Ok(());
-            }
-            if cursor.next == from {
-                return Err(ClusterError::unsettled(format!(
-                    "the broker sends no record from offset {from} on"
-                )));
-            }
-        }
-    }
-
-    /// Takes in the records of `fetched` from the offset `next` on. A batch that cannot be opened is no manager's.
-    fn take(&self, fetched: &[u8], next: &mut i64, bytes_left: &mut usize) -> Result<(), Full> {
-        let own = self.writer.as_ref().map(|writer| writer.id.as_str());
-        let mut spend = |bytes: usize| {
-            *bytes_left = bytes_left.checked_sub(bytes).ok_or(Full)?;
-            Ok::<(), Full>(())
+        known.take_if(|cursor| !cursor.can_go_on(metadata.id));
+        let cursor = match known {
+            Some(cursor) => cursor,
+            None => known.insert(Cursor::at_start(client, metadata.id, self.writer().cloned()).await?),
         };
-        for batch in batches(fetched).map_while(Result::ok) {
-            match OpenBatch::open(&batch, MAX_BATCH_BYTES) {
-                Ok(_) if batch.header.is_control() => {}
-                Ok(opened) => {
-                    for record in opened.records().map_while(Result::ok) {
-                        let parts = [record.key, record.value, Some(record.raw_headers)];
-                        spend(
-                            parts.into_iter().flatten().map(<[u8]>::len).sum::<usize>()
-                                + size_of_val(&record),
-                        )?;
-                        if let Some(key) = record.key.and_then(Key::parse).filter(|_| record.offset >= *next)
-                        {
-                            self.view().contents.take(record.offset, key, record.value, own)?;
-                        }
-                    }
-                }
-                Err(_) => spend(MAX_BATCH_BYTES)?,
-            }
-            *next = batch.header.next_offset().max(*next);
-        }
-        Ok(())
+        let fetched = cursor.fetch_to_end(client, &self.view).await;
+        // The log was cut, so the next read starts over.
+        known.take_if(|_| {
+            fetched
+                .as_ref()
+                .is_err_and(|error| error.code() == Some(ErrorCode::OffsetOutOfRange))
+        });
+        fetched.map(|()| true)
     }
 }

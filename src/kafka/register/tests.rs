@@ -1,11 +1,16 @@
+use proptest::prelude::*;
 use serde_json::{Value, json};
 use tidemark_core::contract::{IgnoredReader, Outcome, Owner, ReadersPolicy, TrimPolicy, Verdict, WhenNone};
 use tidemark_core::reason::Reason;
 use tidemark_core::remembered::Remembered;
 use tidemark_core::settings::Overrides;
 use tidemark_core::units::{HOUR_MS, MINUTE_MS};
+use tidemark_log::fs::checkpoints::format_id;
+use tidemark_log::record::records::RecordWriter;
+use uuid::Uuid;
 
-use super::entry::published_readers;
+use super::contents::Gap;
+use super::entry::{Flaw, Key, published_readers};
 use super::*;
 use crate::fake_client::{FakeClient, FakeGroup, group};
 use crate::memory::{PolledTopic, TopicMemory};
@@ -37,10 +42,9 @@ fn register(records: &[(&str, Value)]) -> Register {
     for (offset, (key, value)) in (0..).zip(records) {
         let value = (!value.is_null()).then(|| value.to_string().into_bytes());
         let key = Key::parse(key.as_bytes()).unwrap();
-        let taken = register.view().contents.take(offset, key, value.as_deref(), None);
-        assert_eq!(taken, Ok(()));
+        register.view().contents.take(offset, key, value.as_deref());
     }
-    register.view().exists = Some(Ok(true));
+    register.view().end_read(Ok(true));
     register
 }
 
@@ -217,41 +221,199 @@ async fn only_ownership_lapses_and_an_entry_ends_with_its_topic_or_its_tombstone
 }
 
 #[tokio::test]
-async fn what_cannot_be_read_is_named_and_blocks_nothing() {
-    let denied = Register::default();
-    denied.view().exists = Some(Err(ErrorCode::TopicAuthorizationFailed.into()));
-    let everywhere =
-        json!([{"standing": "Vanished", "groups": [{"name": "a", "partitions": "0-2000000000"}]}]);
-    for (register, why) in [
-        (denied, "cannot be read"),
-        (register(&[("orders/a", json!("text"))]), "has an invalid entry"),
-        (with_entry(json!({"minAgeMs": -1})), "has an invalid entry"),
+async fn what_cannot_be_read_blocks_unless_it_is_denied_absent_or_was_read_before() {
+    let ended = |register: Register, exists: Result<bool, ErrorCode>| {
+        register.view().end_read(exists.map_err(Into::into));
+        register
+    };
+    let (unread, failed) = (Register::default, Err(ErrorCode::LeaderNotAvailable));
+    let with_gap = unread();
+    with_gap.view().contents.pass_over(0, Gap::Keys);
+    let everywhere = json!([{"standing": "Vanished", "groups": [{"name": "a", "partitions": "0-2000000000"}],
+        "least": [], "spreads": [], "lags": []}]);
+    for (register, blocks, words) in [
+        (ended(unread(), Ok(false)), false, ""),
+        (
+            ended(unread(), Err(ErrorCode::TopicAuthorizationFailed)),
+            false,
+            "cannot be read",
+        ),
+        (ended(register(&[]), failed), false, "cannot be read"),
+        (unread(), true, "has not been read yet"),
+        (ended(unread(), failed), true, "cannot be read"),
+        (ended(ended(unread(), Ok(false)), failed), true, "cannot be read"),
+        (ended(with_gap, Ok(true)), true, "memory limit"),
+        (register(&[("orders/a", json!("text"))]), true, "is invalid"),
+        (register(&[("clicks/a", json!("text"))]), false, ""),
+        (with_entry(json!({"minAgeMs": -1})), true, "is invalid"),
+        (with_entry(json!({"declared": 1, "topicId": "former"})), false, ""),
         (
             with_entry(json!({"writer": "w".repeat(5_000)})),
-            "has an invalid entry",
+            true,
+            "beyond the limit",
         ),
         (
             with_entry(json!({"readers": {"positionBounds": everywhere}})),
-            "has an invalid entry",
+            true,
+            "beyond the limit",
         ),
     ] {
-        let verdict = lowering(
-            &poll(vec![group("billing", 10)], &register).await,
-            &policy(),
-            None,
-        )
-        .await;
-        assert_eq!(verdict.verdict, Outcome::Applied);
+        let polled = poll(vec![group("billing", 10)], &register).await;
+        let Verdict { reason, message, .. } = &lowering(&polled, &policy(), None).await;
+        assert_eq!(
+            *reason,
+            if blocks {
+                Reason::ReadersIncomplete
+            } else {
+                Reason::Applied
+            },
+            "{message}"
+        );
         assert!(
-            verdict.message.contains(&format!("{REGISTER_TOPIC} {why}")),
-            "{}",
-            verdict.message
+            message.contains(words) && message.contains(REGISTER_TOPIC) != words.is_empty(),
+            "{message}"
+        );
+        assert_eq!(message.contains("--ignore-published"), blocks, "{message}");
+        assert_eq!(trims_to(&polled.1), if blocks { 0 } else { 10 });
+        let (topic, trimmed) = (
+            Arc::from("orders"),
+            TrimmedTopic::new(TrimPolicy { older_than_ms: 0 }, policy()),
+        );
+        assert_eq!(
+            TrimReaders::new(&polled.1, &topic, &trimmed)
+                .incomplete()
+                .is_some(),
+            blocks
         );
     }
-    let absent = Register::default();
-    absent.read(&FakeClient::default()).await;
-    let verdict = lowering(&poll(vec![group("billing", 10)], &absent).await, &policy(), None).await;
-    assert!(!verdict.message.contains(REGISTER_TOPIC), "{}", verdict.message);
+}
+
+/// A record of another writer, or of no writer at all.
+fn foreign_record() -> impl Strategy<Value = (String, Option<Vec<u8>>)> {
+    let fields = prop::sample::select(vec![
+        json!({}),
+        json!({"minAgeMs": 1}),
+        json!({"minAgeMs": "1h"}),
+        json!({"required": ["archive", "audit"], "commitLastRead": ["*"]}),
+        json!({"declared": [{"name": "spark", "behindAtMostMs": 1}]}),
+        json!({"spec": {"spentAcceptances": ["x"]}, "topicId": "former"}),
+        json!({"readers": {"groupTimes": [{"name": "archive", "hasComeBack": true}]}}),
+        json!({"readers": {"positionBounds": [{"standing": "Vanished", "least": [], "spreads": [], "lags": [],
+            "groups": [{"name": "archive", "partitions": "0-1040000"}]}]}}),
+        gone_at(10),
+    ]);
+    let of_another = fields.prop_map(|mut fields| {
+        fields["resource"] = json!({"kind": "Topic", "namespace": "shop", "name": "another"});
+        entry(fields).to_string().into_bytes()
+    });
+    let heartbeat = Just(json!({"atMs": NOW}).to_string().into_bytes());
+    let value = prop_oneof![4 => of_another, 1 => heartbeat, 1 => prop::collection::vec(any::<u8>(), 0..40)];
+    (
+        prop_oneof![6 => "orders/[0-9a-j]", 1 => "(clicks)?/[0-9a-j]", 1 => ".{0,8}"],
+        prop::option::weighted(0.9, value),
+    )
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig {
+        cases: 128,
+        rng_seed: prop::test_runner::RngSeed::Fixed(std::env::var("TIDEMARK_SEED").map_or(1, |seed| seed.parse().unwrap())),
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
+
+    #[test]
+    fn no_entry_of_another_resource_and_no_garbage_turns_a_block_into_a_pass(
+        blocking in prop::sample::select(vec![
+            json!({"minAgeMs": 5 * HOUR_MS}),
+            json!({"required": ["audit"]}),
+            json!({"declared": [{"name": "spark", "behindAtMostMs": 8 * HOUR_MS}]}),
+            json!({"minAgeMs": HOUR_MS, "declared": [{"name": "spark", "later": true}]}),
+            gone_at(2),
+        ]),
+        mut records in prop::collection::vec(foreign_record(), 0..40),
+        place in any::<prop::sample::Index>(),
+    ) {
+        let real = ("orders/real".to_owned(), Some(entry(blocking).to_string().into_bytes()));
+        records.insert(place.index(records.len() + 1), real);
+        let mut writer = RecordWriter::default();
+        for (key, value) in &records {
+            writer.push(0, Some(key.as_bytes()), value.as_deref(), 0, &[]);
+        }
+        let register = Register::default();
+        cursor::take_batches(&mut register.view().contents, &writer.into_batch(NOW), &mut 0, &mut (1 << 30)).unwrap();
+        register.view().end_read(Ok(true));
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
+        let verdict = runtime.block_on(async {
+            let polled = poll(vec![group("billing", 10)], &register).await;
+            lowering(&polled, &policy(), Some(&owner("another"))).await
+        });
+        prop_assert_eq!(verdict.verdict, Outcome::Refused, "{}", verdict.message);
+    }
+}
+
+#[test]
+fn a_manifest_replaces_the_rules_of_its_resource_and_keeps_the_gone_readers() {
+    let mut former = gone_at(2);
+    former["minAgeMs"] = (5 * HOUR_MS).into();
+    let of_another =
+        entry(json!({"minAgeMs": 1, "resource": {"kind": "Topic", "namespace": "shop", "name": "another"}}));
+    for (min_age_ms, weakens) in [(Some(6 * HOUR_MS), false), (Some(HOUR_MS), true), (None, true)] {
+        let register = register(&[
+            ("orders/a", entry(former.clone())),
+            ("orders/b", entry(json!({"minAgeMs": 2 * HOUR_MS}))),
+            ("orders/c", of_another.clone()),
+        ]);
+        let rules = ReadersPolicy {
+            min_age_ms,
+            ..ReadersPolicy::default()
+        };
+        let manifest = ManifestRules {
+            topic: "orders".to_owned(),
+            owner: owner("orders"),
+            rules,
+            is_applied: true,
+        };
+        let id = format_id(Uuid::nil());
+        let replacement =
+            || manifest.replacement(&id, &register.view().contents.of_topic("orders", &id, NOW));
+        let first = replacement();
+        assert_eq!(first.weakens, weakens);
+        for (key, value) in first.records {
+            register.view().contents.take(9, key, value.as_deref());
+        }
+        let left = register.entries("orders", &id);
+        let left = Vec::from_iter(
+            left.iter()
+                .map(|entry| (entry.min_age_ms, entry.readers.has_positions())),
+        );
+        assert_eq!(left, [(min_age_ms, true), (Some(1), false)]);
+        assert!(replacement().records.is_empty());
+    }
+}
+
+#[test]
+fn a_writer_with_the_same_host_and_manifests_has_ended_until_it_sends_a_heartbeat() {
+    let resource = json!({"kind": "Manifest", "namespace": "shop", "name": "orders", "directory": "/topics"});
+    let value = entry(json!({"writer": "host", "resource": resource})).to_string();
+    for (name, directory, has_ended) in [
+        ("host", "/topics", true),
+        ("host", "/other", false),
+        ("other", "/topics", false),
+    ] {
+        let (id, name, directory) = ("new".to_owned(), name.to_owned(), Some(directory.to_owned()));
+        let mut contents = Contents::new(Some(RegisterWriter { id, name, directory }));
+        let heartbeat = json!({"atMs": NOW}).to_string();
+        contents.take(0, Key::heartbeat("old"), Some(heartbeat.as_bytes()));
+        contents.take(1, Key::entry("orders", "old"), Some(value.as_bytes()));
+        contents.reach(2);
+        assert_eq!(
+            contents.of_name("orders", NOW).all(|found| !found.is_live),
+            has_ended
+        );
+        contents.take(2, Key::heartbeat("old"), Some(heartbeat.as_bytes()));
+        assert!(contents.of_name("orders", NOW).all(|found| found.is_live));
+    }
 }
 
 #[tokio::test]
@@ -281,12 +443,13 @@ async fn its_text_stays_text() {
 fn memory_is_bounded_and_keys_are_validated() {
     let value = entry(json!({"required": vec!["g".repeat(100); 4_000]})).to_string();
     let mut contents = Contents::default();
-    let mut take = |writer: i64| {
-        let key = Key::entry("orders", &writer.to_string());
-        contents.take(writer, key, Some(value.as_bytes()), None)
+    let mut flaw_of = |number: i64| {
+        let topic = format!("topic-{number}");
+        contents.take(number, Key::entry(&topic, "a"), Some(value.as_bytes()));
+        contents.of_name(&topic, NOW).next().unwrap().flaw
     };
-    assert!((0..200).any(|writer| take(writer) == Err(Full)));
-    assert_eq!(take(0), Ok(()), "a key that is written again takes no more");
+    assert!((0..200).any(|number| flaw_of(number) == Some(Flaw::OverBudget)));
+    assert_eq!(flaw_of(0), None, "a key that is written again takes no more");
     for key in [&b"orders"[..], b"orders/", b"a b/w", b"\xff/w"] {
         assert_eq!(Key::parse(key), None);
     }
@@ -318,7 +481,7 @@ async fn an_inherited_group_blocks_and_is_no_known_reader_after_a_restart_either
         memory.inherit(first);
         let stored = memory.due(&Remembered::default(), &policy, (true, false), NOW);
 
-        let mut later = poll(Vec::new(), &Register::default()).await;
+        let mut later = poll(Vec::new(), &register(&[])).await;
         let restarted = TopicMemory::restored(None, &stored, &policy);
         let cached = restarted.cached(&Arc::new(policy.clone().into()));
         cached.add_to(&mut later.1, &topic, NOW);
@@ -344,8 +507,9 @@ async fn a_manager_replaces_the_rules_of_its_name_only_once_their_writer_has_end
 async fn an_overridden_entry_is_named_and_blocks_nothing() {
     let mut fields = gone_at(2);
     fields["minAgeMs"] = (5 * HOUR_MS).into();
-    let mut polled = poll(vec![group("billing", 10)], &Register::default()).await;
-    polled.1.add_overridden(&with_entry(fields), NOW);
+    let mut register = with_entry(fields);
+    register.used_by = RegisterUse::Overridden;
+    let polled = poll(vec![group("billing", 10)], &register).await;
     let verdict = lowering(&polled, &policy(), None).await;
     assert_eq!(verdict.verdict, Outcome::Applied);
     let is_named = |warning: &String| warning.contains("minAge 5h") && warning.contains("group archive");
@@ -358,7 +522,7 @@ async fn without_a_writer_a_gone_group_counts_while_records_are_left_that_it_had
     for (end, counts) in [(10, true), (5, false)] {
         let mut fields = gone_at(2);
         fields["readers"]["positions"][0]["end"] = end.into();
-        let (_, mut state) = poll(Vec::new(), &Register::default()).await;
+        let (_, mut state) = poll(Vec::new(), &register(&[])).await;
         for log in state.logs.values_mut().flatten() {
             log.log_start = 5;
         }

@@ -34,7 +34,10 @@ pub(crate) fn lowest_safe_ms(
     policy: &ReadersPolicy,
     now_ms: i64,
 ) -> Result<i64, NoSafeValue> {
-    if !state.groups.incomplete.is_empty() || state.mirrors.unread(policy).next().is_some() {
+    if !state.groups.incomplete.is_empty()
+        || state.mirrors.unread(policy).next().is_some()
+        || state.published.doubt(&topic.name).is_some()
+    {
         return Err(NoSafeValue::IncompleteReaders);
     }
     if !settings.disk.deletes {
@@ -230,7 +233,8 @@ pub(crate) async fn add_trim_savings(
         let deletes = limits
             .get(&topic.name)
             .is_ok_and(|settings| settings.disk.deletes);
-        TrimAdvice::proposed_floor_ms(topic, chosen_ms).filter(|_| deletes)
+        let is_complete = topic.lowest_safe_ms != Err(NoSafeValue::IncompleteReaders);
+        TrimAdvice::proposed_floor_ms(topic, chosen_ms).filter(|_| deletes && is_complete)
     };
     let first_kept = listed_by_age(client, survey, floor_ms).await;
     for topic in &mut survey.topics {

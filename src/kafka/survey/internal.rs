@@ -1,30 +1,64 @@
-//! The limits of Kafka's own topics, which a poll leaves out.
+//! What puts Kafka's own topics and the register at risk, which a poll leaves out.
+use std::collections::BTreeSet;
+
 use tidemark_core::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS};
-use tidemark_core::survey::{InternalTopic, RetentionLimits};
+use tidemark_core::names::REGISTER_TOPIC;
+use tidemark_core::survey::{FewReplicas, InternalTopic, RetentionLimits};
 use tidemark_kafka_client::{ClusterClient, Setting};
 use tidemark_protocol::admin::ConfigResource;
 
 use crate::observe::settings::describe;
-use crate::observe::state::ClusterState;
+use crate::planned::replicas;
 
-/// Those that a limit deletes from, by one request. One that is absent or may not be described is no problem of the survey.
+const DEFAULT_REPLICAS: &str = "default.replication.factor";
+
+/// Those of the topics with these `names` that are at risk. One that is absent or may not be described is no problem of
+/// the survey.
 pub(crate) async fn internal_at_risk(
     client: &impl ClusterClient,
-    state: &ClusterState,
+    brokers: &[i32],
+    names: &[&str],
 ) -> Vec<InternalTopic> {
-    let names = InternalTopic::names();
-    let resources = names.map(|name| ConfigResource::Topic(name.to_owned()));
-    let (brokers, keys) = (
-        state.broker_ids(),
-        [CLEANUP_POLICY, RETENTION_MS, RETENTION_BYTES],
-    );
-    let described = describe(client, &brokers, &resources, &keys)
+    let resources = Vec::from_iter(names.iter().map(|name| ConfigResource::Topic((*name).to_owned())));
+    let keys = [CLEANUP_POLICY, RETENTION_MS, RETENTION_BYTES];
+    let described = describe(client, brokers, &resources, &keys)
         .await
         .unwrap_or_default();
-    let found = names.into_iter().zip(described);
-    found
-        .filter_map(|(name, settings)| InternalTopic::at_risk(name, limits(&settings.ok()?)?))
-        .collect()
+    let mut at_risk = Vec::new();
+    for (&name, settings) in names.iter().zip(described) {
+        let Some(limits) = settings.ok().and_then(|settings| limits(&settings)) else {
+            continue;
+        };
+        let mut topic = InternalTopic {
+            name: name.to_owned(),
+            limits,
+            few_replicas: None,
+        };
+        if name == REGISTER_TOPIC {
+            topic.few_replicas = few_replicas(client, brokers).await;
+        }
+        if topic.has_limits() || topic.few_replicas.is_some() {
+            at_risk.push(topic);
+        }
+    }
+    at_risk
+}
+
+async fn few_replicas(client: &impl ClusterClient, brokers: &[i32]) -> Option<FewReplicas> {
+    let described = describe(client, brokers, &[ConfigResource::Broker], &[DEFAULT_REPLICAS]).await;
+    let settings = described.ok()?.pop()?.ok()?;
+    let default = settings.iter().find(|setting| setting.name == DEFAULT_REPLICAS)?;
+    let default = default
+        .value
+        .as_deref()?
+        .parse()
+        .ok()
+        .filter(|default| *default > 1)?;
+    let found = client
+        .metadata(Some(&BTreeSet::from([REGISTER_TOPIC.into()])))
+        .await;
+    let count = replicas(&found.ok()?.remove(REGISTER_TOPIC)?.ok()?)?;
+    (count < default).then_some(FewReplicas { count, default })
 }
 
 fn limits(settings: &[Setting]) -> Option<RetentionLimits> {

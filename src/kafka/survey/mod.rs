@@ -23,8 +23,8 @@ use parking_lot::Mutex;
 use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::retention::DEFAULT_OUTAGE_MS;
 use tidemark_core::survey::{
-    DirectorySurvey, NoSafeValue, PartitionSurvey, PositionSurvey, RetentionLimits, Survey, SurveyProblem,
-    TopicSurvey, UnknownCause,
+    DirectorySurvey, InternalTopic, NoSafeValue, PartitionSurvey, PositionSurvey, RetentionLimits, Survey,
+    SurveyProblem, TopicSurvey, UnknownCause,
 };
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::units::scaled;
@@ -135,6 +135,14 @@ struct SurveyMemory {
 }
 
 impl Surveyor {
+    /// One for a command, which reads the register in this way.
+    pub fn with_register(register: Register) -> Self {
+        Self {
+            register,
+            ..Self::default()
+        }
+    }
+
     /// Follows its surveys.
     pub fn progress(&self) -> SurveyProgress {
         self.progress.clone()
@@ -191,8 +199,7 @@ impl Surveyor {
             .as_ref()
             .map_or(Polled::ExternalAnd(&none), Polled::Named);
         let polling = Box::pin(ClusterState::settled(|| ClusterState::read(client, topics, None)));
-        let (state, ()) = futures::join!(polling, self.register.read(client));
-        let mut state = state?;
+        let mut state = self.register.read_beside(client, polling).await?;
         state.add_published(&self.register, clock.wall_ms());
         let polled_at = Instant::now();
         state.may_have_transactions = may_have_transactions(client, &state).await?;
@@ -224,7 +231,12 @@ impl Surveyor {
         let mut survey = self.survey(client, &now, &request, &policy).await;
         expiring::find_live(client, &now.state, polled_at, &mut survey, policy).await;
         if request.depth == SurveyDepth::Full && request.topics.is_none() {
-            survey.internal_at_risk = Box::pin(internal::internal_at_risk(client, &now.state)).await;
+            survey.internal_at_risk = Box::pin(internal::internal_at_risk(
+                client,
+                &now.state.broker_ids(),
+                &InternalTopic::names(),
+            ))
+            .await;
         }
         Ok((survey, now))
     }

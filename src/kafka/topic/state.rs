@@ -21,7 +21,7 @@ use crate::observe::groups::ClusterGroups;
 use crate::observe::state::{ClusterState, Polled};
 use crate::observe::truncation::GoneCommits;
 use crate::probation::watch::ProbationWatch;
-use crate::register::{Register, RegisterWriter};
+use crate::register::{Register, RegisterUse};
 use crate::trim::TrimCounters;
 use crate::trim::memory::TrimMemory;
 
@@ -154,8 +154,8 @@ impl TopicStates {
     }
 
     /// The register is read from now on. Only the first call counts.
-    pub fn use_register(&self, writer: Option<RegisterWriter>) {
-        self.register.get_or_init(|| Register::new(writer));
+    pub fn use_register(&self, used_by: RegisterUse) {
+        self.register.get_or_init(|| Register::new(used_by));
     }
 
     pub fn register(&self) -> Option<&Register> {

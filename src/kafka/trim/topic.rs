@@ -112,6 +112,10 @@ impl TrimmedTopic {
                 "readers may be missing".to_owned(),
             ));
         }
+        let doubt = state.published.doubt(topic);
+        facts
+            .unknown
+            .extend(doubt.map(|why| UnknownFact::Because(Reason::ReadersIncomplete, why)));
         facts
     }
 
@@ -238,8 +242,12 @@ impl<'a> TrimReaders<'a> {
             .collect()
     }
 
-    /// The least position on a partition whose log ends at `end`. It is 0 where one is unknown, or no reader starts trim.
+    /// The least position on a partition whose log ends at `end`. It is 0 where one is unknown, no reader starts trim, or a
+    /// published rule may be missing.
     pub fn least(&self, partition: i32, end: i64) -> i64 {
+        if self.state.published.doubt(self.topic).is_some() {
+            return 0;
+        }
         let (mut least, mut is_started) = (i64::MAX, false);
         for counted in &self.counted {
             if let Some(position) = counted.counted_position(partition, end) {
@@ -296,6 +304,9 @@ impl<'a> TrimReaders<'a> {
         }
         if let Some(mirror) = self.state.mirrors.unread(&self.trimmed.readers).next() {
             return incomplete(mirror.to_string());
+        }
+        if let Some(doubt) = self.state.published.doubt(self.topic) {
+            return incomplete(doubt);
         }
         let is_located = |name: &str| {
             let mut readers = self.counted.iter().map(|counted| &counted.reader);

@@ -308,6 +308,7 @@ fn partition_of(partition: i32) -> ObservedPartition {
 
 fn observed(name: &str, id: &str, desired: &DesiredTopic) -> ObservedTopic {
     ObservedTopic {
+        unpublished: None,
         name: name.to_owned(),
         id: id.to_owned(),
         owner: None,

@@ -14,7 +14,7 @@ use tidemark_kafka::ClusterState;
 use tidemark_kafka::TopicRecords;
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::manage::{ClusterStorage, Declarations};
-use tidemark_kafka::register::RegisterWriter;
+use tidemark_kafka::register::{RegisterUse, RegisterWriter};
 use tidemark_kafka::{POLL_INTERVAL, until_next_poll};
 use tidemark_kafka_client::KafkaClient;
 use tokio::sync::watch;
@@ -453,7 +453,7 @@ impl Worker {
         stop: &CancellationToken,
     ) -> Arc<ConnectedCluster> {
         let (clock, resource) = (Arc::clone(&self.shared.clock), self.resource.clone());
-        let writer = Some(RegisterWriter {
+        let writer = RegisterUse::Manager(RegisterWriter {
             id: owner(cluster).uid,
             name: format!("KafkaCluster {}", self.name()),
             directory: None,
@@ -547,7 +547,7 @@ impl Worker {
             let storages = self.connected.iter().map(|connected| connected.storage());
             status
                 .missing_rights
-                .extend(storages.filter_map(|storage| storage.register_problem()));
+                .extend(storages.flat_map(|storage| storage.register_problems()));
             let denied = guarding
                 .and_then(Result::err)
                 .filter(|why| why.reason == Reason::NotAuthorized);

@@ -1,7 +1,9 @@
 //! What a Topic declares, and whether its source can vouch for that.
 use tidemark_core::contract::{NotApplied, Owner};
+use tidemark_core::reason::Reason;
 use tidemark_core::storage::Backend;
 
+use super::act::Effects;
 use super::observe::Observed;
 use super::owners::Owners;
 use crate::plan::{self, PlanInput, ReconcilePlan};
@@ -41,6 +43,29 @@ impl<'a> Declaration<'a> {
             .then(|| desired::checked(topic, us.clone()).ok())
             .flatten();
         storage.confirm_trim(topic.topic_name(), us, desired.as_ref());
+    }
+
+    /// Tells storage the rules of a paused Topic, which no apply carries there, until an apply has replaced them.
+    pub fn share_paused_rules(
+        &self,
+        storage: &impl Backend,
+        plan: &ReconcilePlan,
+        observed: &Observed,
+        effects: &Effects,
+    ) {
+        let Self { topic, us, .. } = *self;
+        let Some(desired) = &plan.desired else {
+            return;
+        };
+        if plan
+            .blocked
+            .as_ref()
+            .is_some_and(|blocked| blocked.reason == Reason::Paused)
+        {
+            storage.set_paused_rules(topic.topic_name(), us, Some(&desired.readers));
+        } else if observed.is_ours() || effects.may_have_changed_topic() {
+            storage.set_paused_rules(topic.topic_name(), us, None);
+        }
     }
 
     pub fn plan(&self, observed: &Observed) -> ReconcilePlan {

@@ -25,6 +25,7 @@ impl<S: Backend> Reconciler<S> {
         stats_after: Duration,
     ) -> Reconciliation {
         self.storage.confirm_trim(topic.topic_name(), us, None);
+        self.storage.set_paused_rules(topic.topic_name(), us, None);
         if !plan::has_finalizer(topic) {
             return Reconciliation::quiet("deleted");
         }

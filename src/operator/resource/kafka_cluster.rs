@@ -58,7 +58,7 @@ pub struct KafkaClusterSpec {
     #[schemars(schema_with = "schema::bootstrap_servers")]
     pub bootstrap_servers: Vec<String>,
 
-    /// Observe (the default) changes nothing on the cluster: the status of each Topic shows what would be
+    /// Observe (the default) changes none of your topics: the status of each Topic shows what would be
     /// applied, and which reader would lose records. Manage applies what Topics declare.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::choice::<ClusterMode>")]

@@ -1,5 +1,5 @@
 //! From the release before to this one and back, by the page on upgrades.
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use serde_json::json;
@@ -8,32 +8,12 @@ use super::{DAY, MONTH, apply as apply_kafka_topic, behind, retaining, retention
 use crate::running::{NAMESPACE, Operator, TIMEOUT, apply, kubectl, ready};
 use crate::support::documentation::{command, script};
 use crate::support::operator::strimzi::Strimzi;
-use crate::support::peers;
 use crate::support::ports::free_port;
 use crate::support::process::Start;
+use crate::support::releases::build_last_release;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, binary};
 use crate::support::wait::until;
-
-const RELEASE_BEFORE: &str = "00abdb22";
-
-/// The source tree of that release, with its binary in `bin`. It is kept for the next run.
-fn build_release_before() -> PathBuf {
-    let tree = Path::new(env!("CARGO_TARGET_TMPDIR")).join(RELEASE_BEFORE);
-    let lines = format!(
-        "mkdir -p \"$0/bin\" && git archive {RELEASE_BEFORE} | tar -x -C \"$0\" && cd \"$0\" && \
-         cargo build --locked --bin tidemark --target-dir built && mv built/debug/tidemark bin/ && rm -r built"
-    );
-    if !tree.join("bin/tidemark").exists() {
-        let mut build = std::process::Command::new("bash");
-        build
-            .args(["-euo", "pipefail", "-c", &lines])
-            .arg(&tree)
-            .current_dir(peers::checkout());
-        assert!(build.status().unwrap().success(), "{lines}");
-    }
-    tree
-}
 
 /// The manifests in Git.
 fn apply_manifests(strimzi: &Strimzi, blocked_retention: &str) {
@@ -82,7 +62,7 @@ fn nothing_is_lost(strimzi: &Strimzi, engine: &Tidemark) {
 #[test]
 #[ignore = "long: it builds the release before"]
 fn there_and_back_with_helm_loses_nothing() {
-    let before = build_release_before();
+    let before = build_last_release(env!("CARGO_TARGET_TMPDIR").as_ref());
     let (strimzi, home, port) = (Strimzi::start(), TempDir::new("rollback"), free_port());
     let kube = &strimzi.kube;
     // No pod runs here, so Helm has nothing to wait for; the test replaces the processes.

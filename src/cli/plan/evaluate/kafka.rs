@@ -3,7 +3,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use anyhow::Context as _;
-use futures::future::{join, join_all};
+use futures::future::join_all;
 use tidemark_core::contract::{DesiredTopic, Outcome, TopicPolicy, Verdict};
 use tidemark_core::keys::TopicKey;
 use tidemark_core::settings::Overrides;
@@ -12,7 +12,6 @@ use tidemark_core::telemetry::clock::{Clock, SystemClock};
 use tidemark_kafka::planned::{
     AdvanceWatch, Applier, KnownSpec, TopicPlanner, WatchProgress, is_missing, replicas,
 };
-use tidemark_kafka::register::Register;
 use tidemark_kafka::{
     ClusterState, FallbackRisk, PlanError, TopicRecord, describe_broker, describe_topic, overrides,
 };
@@ -52,14 +51,10 @@ impl<'a, C: ClusterClient> ClusterPlanner<'a, C> {
         readers: &GivenReaders<'_>,
     ) -> anyhow::Result<Self> {
         let topics: BTreeSet<Arc<str>> = topics.map(Arc::from).collect();
-        let register = Register::default();
+        let register = readers.register();
         let polling = ClusterState::settled(|| ClusterState::observe(client, Some(&topics)));
-        let mut state = join(polling, register.read(client)).await.0?;
-        let now_ms = SystemClock::new().wall_ms();
-        match readers.uses_register() {
-            true => state.add_published(&register, now_ms),
-            false => state.add_overridden(&register, now_ms),
-        }
+        let mut state = register.read_beside(client, polling).await?;
+        state.add_published(&register, SystemClock::new().wall_ms());
         Ok(Self {
             client,
             state,

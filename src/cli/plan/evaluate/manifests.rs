@@ -3,9 +3,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, bail, ensure};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use tidemark_core::contract::{DesiredTopic, OnLoss, Outcome, Verdict};
+use tidemark_core::contract::{DesiredTopic, OnLoss, Outcome, ReadersPolicy, Verdict};
 use tidemark_core::telemetry::text;
+use tidemark_kafka::register::ManifestRules;
 use tidemark_operator::backend::kafka::manifests::ManifestVersion;
+use tidemark_operator::preview;
 use tidemark_operator::resource::accepted_loss::AcceptedLoss;
 use tidemark_operator::resource::target::Target;
 
@@ -102,6 +104,56 @@ impl AppliedManifests {
     pub(crate) fn topics(&self) -> Vec<String> {
         let topics = self.0.items.iter().flat_map(PlanItem::topics);
         topics.map(str::to_owned).collect()
+    }
+
+    /// The rules of each Topic, without those of flags, and no rules for each that is removed or renamed.
+    pub(crate) fn rules(&self) -> Vec<ManifestRules> {
+        // The Topics that are as in the base may be of several clusters, of which this command knows one at most.
+        let clusters = BTreeSet::from_iter(self.0.with_rules.iter().map(|declared| declared.topic.cluster()));
+        let reference = self.applied().next();
+        let is_of_this_cluster = |declared: &&Declared| match reference {
+            Some(applied) => applied.topic.cluster() == declared.topic.cluster(),
+            None => clusters.len() == 1,
+        };
+        let unchanged = self.0.with_rules.iter().filter(is_of_this_cluster);
+        let earlier = self.0.items.iter().filter_map(|item| match item {
+            PlanItem::Declared(Declared {
+                earlier: EarlierVersion::Was(earlier),
+                ..
+            }) => Some(&**earlier),
+            PlanItem::Deleted(removed) => Some(removed),
+            _ => None,
+        });
+        let (mut all, mut seen) = (Vec::new(), BTreeSet::new());
+        let mut add = |declared: &Declared, rules: ReadersPolicy, is_applied: bool| {
+            let (topic, owner) = (
+                declared.topic.topic_name().to_owned(),
+                preview::owner(&declared.topic),
+            );
+            let is_first = seen.insert((topic.clone(), owner.namespace.clone(), owner.name.clone()));
+            if is_first && declared.origin == Origin::Topic {
+                all.push(ManifestRules {
+                    topic,
+                    owner,
+                    rules,
+                    is_applied,
+                });
+            }
+        };
+        for declared in self.applied() {
+            add(
+                declared,
+                declared.desired.readers.rules(),
+                !declared.topic.is_paused(),
+            );
+        }
+        for declared in unchanged {
+            add(declared, declared.desired.readers.rules(), false);
+        }
+        for declared in earlier {
+            add(declared, ReadersPolicy::default(), true);
+        }
+        all
     }
 
     /// Whether there is nothing to ask, because no manifest is valid.

@@ -6,6 +6,7 @@
 use tidemark_core::contract::{Audience, Outcome, ReadersPolicy, Remedy, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules;
+use tidemark_kafka::register::Register;
 use tidemark_operator::resource::accepted_loss::AcceptedLoss;
 use tidemark_operator::resource::reader_rules::ReaderRules;
 
@@ -68,9 +69,9 @@ impl<'a> GivenReaders<'a> {
         self.flags.is_empty() && self.rules.is_none()
     }
 
-    /// Whether the register of a Kafka cluster counts.
-    pub(crate) fn uses_register(&self) -> bool {
-        !self.flags.ignore_published
+    /// The register of a Kafka cluster, unread.
+    pub(crate) fn register(&self) -> Register {
+        self.flags.published.register()
     }
 
     pub(crate) fn rules(&self) -> Option<&ReaderRules> {

@@ -155,6 +155,18 @@ impl ManifestFlags {
                 declared.filter(|declared| selector.is_none_or(|selector| selector.selects(declared)));
             selected.for_each(|declared| input.note_readers(declared));
         }
+        if on_kafka && comparison.has_base {
+            let with_rules = now
+                .valid
+                .values()
+                .map(|valid| &valid.declared)
+                .filter(|declared| {
+                    declared.origin == Origin::Topic
+                        && declared.desired.readers.has_rules()
+                        && selector.is_none_or(|selector| selector.selects(declared))
+                });
+            input.with_rules = with_rules.cloned().collect();
+        }
         let in_plans = input.items.iter().map(PlanItem::manifest);
         let in_plans = in_plans.filter(|manifest| manifest.address.is_some());
         let in_files = now.valid.values().map(|valid| &valid.declared);

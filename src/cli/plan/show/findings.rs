@@ -1,4 +1,5 @@
 //! What one run of a plan found, before it has a format.
+use tidemark_core::names::REGISTER_TOPIC;
 use tidemark_core::telemetry::text;
 
 use super::shared::first_few;
@@ -103,7 +104,7 @@ impl PlanOutput {
         )
     }
 
-    /// `2 not checked (main.tf, HelmRelease shop)`, of these notes and of settings whose effect is unknown.
+    /// `2 not checked (main.tf, HelmRelease shop)`, of these notes, of settings whose effect is unknown, and of the register.
     fn not_checked<'a>(
         &self,
         notes: impl Iterator<Item = &'a PlanNote>,
@@ -114,9 +115,11 @@ impl PlanOutput {
             .iter()
             .filter(|one| one.verdict.has_unchecked_setting())
             .map(|one| format!("a setting of {}", quote(&one.resource)));
+        let rules = self.planned.iter().any(|one| one.verdict.lacks_published_rules());
         let mut names: Vec<String> = notes
             .map(|note| quote(&text::shortened(&note.name)))
             .chain(settings)
+            .chain(rules.then(|| format!("the rules in {}", quote(REGISTER_TOPIC))))
             .collect();
         let count = names.len();
         names.dedup();

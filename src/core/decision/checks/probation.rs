@@ -28,7 +28,7 @@ pub(super) fn check(facts: &Facts, _: &Findings) -> Option<Finding> {
     Some(if limits.is_empty() {
         finding
     } else {
-        let can_be_ignored = !facts.policy.required.contains(name);
+        let can_be_ignored = !facts.policy.requires(name);
         finding.with_remedy(Remedy::RaiseForReader {
             limits,
             can_be_ignored,

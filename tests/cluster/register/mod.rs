@@ -1,5 +1,8 @@
 //! What `tidemark run --kafka` publishes on a real cluster, and what commands and its successor make of it.
-use std::collections::BTreeSet;
+mod resources;
+mod unread;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use kafka_protocol::messages::{DeleteGroupsRequest, GroupId};
@@ -71,6 +74,41 @@ impl Site {
         until_printed(&self.command(line), code, words)
     }
 
+    /// One run of a command ends with `code`, and prints these words.
+    #[track_caller]
+    fn prints_now(&self, line: &str, code: i32, words: &str) -> String {
+        let output = self.command(line).output();
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        let text = Vec::from_iter(text.split_whitespace()).join(" ");
+        assert!(
+            output.status.code() == Some(code) && text.contains(words),
+            "{line}: {}: {text}",
+            output.status
+        );
+        text
+    }
+
+    /// Runs the `tidemark withdraw` that a message names.
+    #[track_caller]
+    fn withdraw_as_advised(&self, message: &str) {
+        let advised = message
+            .split('`')
+            .find_map(|part| part.strip_prefix("tidemark withdraw --kafka HOST:PORT"));
+        let line = format!("withdraw{}", advised.unwrap_or_else(|| panic!("{message}")));
+        self.prints_now(&line, 1, "add --yes");
+        self.prints_now(&format!("{line} --yes"), 0, "Withdrew");
+    }
+
+    /// The entries of a topic that count: the last value of each key.
+    async fn entries(&self, topic: &str) -> Vec<Value> {
+        let last = BTreeMap::from_iter(self.records(topic).await);
+        Vec::from_iter(
+            last.into_values()
+                .flatten()
+                .map(|value| serde_json::from_slice(&value).unwrap()),
+        )
+    }
+
     /// Waits until the status of a Topic in this data directory has these words.
     async fn status(&self, data: &str, topic: &str, words: &str) -> String {
         let file = self.home.join(format!("{data}/status/default/{topic}.yaml"));
@@ -133,9 +171,6 @@ async fn commands_and_a_successor_know_what_a_manager_knows() {
 
     site.declare("lowered", "{config: {retention.ms: 20d}}");
 
-    let mut observer = site.run("--data observed --mode observe");
-    site.status("observed", "jobs", "SlowReader").await;
-    assert!(observer.stop().success());
     let printed = site.prints(BELOW_MIN_AGE, 0, "applies");
     assert!(!printed.contains("publish"), "{printed}");
     assert!(!site.has_register().await);
@@ -171,9 +206,6 @@ async fn commands_and_a_successor_know_what_a_manager_knows() {
         0,
         "in force and verified",
     );
-    // A command publishes nothing, so its manifest replaces no rule.
-    site.write("edited.yaml", "name: ledger", "{config: {retention.ms: 5d}}");
-    site.prints("apply -f edited.yaml --yes", 2, "(BelowMinAge)");
 
     let mut successor = site.run("--data second");
     assert!(
@@ -317,7 +349,7 @@ async fn a_spent_acceptance_lifts_no_plan(site: &Site) {
 
 /// Its Topic has the same name and no `minAge`.
 async fn another_manager_has_entries_of_its_own(site: &Site) {
-    // A Topic that is paused from the start takes no topic, so the successor has yet to publish it.
+    // A Topic that is paused from the start takes no topic.
     site.declare("ledger", LEDGER);
     site.prints("apply --topic ledger --set retention.ms=40d", 2, "(Conflict)");
     std::fs::create_dir(site.home.join("others")).unwrap();

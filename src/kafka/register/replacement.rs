@@ -1,0 +1,120 @@
+//! How the rules of a resource are replaced. Pure.
+//!
+//! Rules belong to a topic and a resource, so whoever applies that resource replaces them, unless their writer runs. What a
+//! manager has seen of readers is in no manifest, and stays until another manager has inherited it.
+use std::sync::Arc;
+
+use tidemark_core::contract::{Owner, ReadersPolicy};
+use tidemark_core::survey::{ManagedBy, ResourceKind};
+
+use super::contents::ForeignEntry;
+use super::entry::{Key, TopicEntry};
+
+/// The writer of a command's entries, in words.
+const COMMAND: &str = "`tidemark apply`";
+
+/// A key with its value; `None` removes it.
+pub(crate) type RegisterRecord = (Key, Option<Vec<u8>>);
+
+/// An entry that is replaced by whoever applies its resource.
+#[derive(Debug, Clone)]
+pub(crate) struct Replaced {
+    pub key: Key,
+    pub entry: Arc<TopicEntry>,
+}
+
+impl Replaced {
+    /// Those among the `entries` of a topic that the resource with this namespace and name replaces. One that is not
+    /// understood in full may have rules that its manifest has too.
+    pub fn among(entries: &[ForeignEntry], (namespace, name): (&str, &str)) -> Vec<Self> {
+        let unmanaged = entries
+            .iter()
+            .filter(|found| !found.is_live && found.flaw.is_none());
+        let replaced = unmanaged.filter_map(|found| {
+            let (key, entry) = (found.key.clone(), found.entry.clone()?);
+            (entry.resource.namespace == namespace && entry.resource.name == name)
+                .then_some(Self { key, entry })
+        });
+        replaced.collect()
+    }
+
+    /// The record that takes its rules away.
+    pub fn without_rules(&self) -> RegisterRecord {
+        let rest = TopicEntry::clone(&self.entry).with_rules(&ReadersPolicy::default());
+        (self.key.clone(), rest.has_history().then(|| rest.encoded()))
+    }
+}
+
+/// The rules that a manifest of `tidemark apply` has for a topic. A manifest that is removed has none.
+#[derive(Debug, Clone)]
+pub struct ManifestRules {
+    pub topic: String,
+    pub owner: Owner,
+    pub rules: ReadersPolicy,
+    /// Whether this run applies or removes the manifest. One that is paused, or as in the base, takes no rule away.
+    pub is_applied: bool,
+}
+
+/// What has to be appended for one manifest.
+#[derive(Debug, Default)]
+pub(crate) struct Replacement {
+    /// An entry precedes the removal of those that it replaces.
+    pub records: Vec<RegisterRecord>,
+    /// Whether a published rule goes, or protects less.
+    pub weakens: bool,
+}
+
+impl ManifestRules {
+    /// Every run for one resource has the same key, so runs side by side leave one entry too.
+    fn key(&self) -> Key {
+        let resource = format!("{}/{}", self.owner.namespace, self.owner.name);
+        let sum = crc_fast::checksum(crc_fast::CrcAlgorithm::Crc64Nvme, resource.as_bytes());
+        Key::entry(&self.topic, &format!("apply-{sum:016x}"))
+    }
+
+    fn entry(&self, topic_id: &str) -> TopicEntry {
+        let resource = ManagedBy {
+            kind: ResourceKind::Manifest,
+            namespace: self.owner.namespace.clone(),
+            name: self.owner.name.clone(),
+            directory: None,
+            paused: true,
+        };
+        TopicEntry::of_rules(topic_id.to_owned(), COMMAND.to_owned(), resource, &self.rules)
+    }
+
+    /// What makes these the only rules of their resource among the `entries` of the topic with this id.
+    pub(crate) fn replacement(&self, topic_id: &str, entries: &[ForeignEntry]) -> Replacement {
+        let mut replaced = Replaced::among(entries, (&self.owner.namespace, &self.owner.name));
+        let is_stricter =
+            |entry: &TopicEntry| self.rules.clone().with_protection_of(&entry.rules()) != self.rules;
+        let weakens = replaced.iter().any(|former| is_stricter(&former.entry));
+        let mut managed = entries
+            .iter()
+            .filter(|found| found.is_live)
+            .filter_map(|found| found.entry.as_deref());
+        let is_published = managed.any(|entry| entry.resource.is(&self.owner) && entry.rules() == self.rules);
+        let mut records = Vec::new();
+        if self.rules.has_rules() && !is_published {
+            replaced.sort_by_key(|former| (former.entry.rules() == self.rules, former.entry.has_history()));
+            records.extend(match replaced.pop() {
+                Some(former) if former.entry.rules() == self.rules => None,
+                Some(former) if former.entry.has_history() => {
+                    let entry = TopicEntry {
+                        writer: COMMAND.to_owned(),
+                        ..TopicEntry::clone(&former.entry).with_rules(&self.rules)
+                    };
+                    Some((former.key, Some(entry.encoded())))
+                }
+                former => {
+                    replaced.extend(former);
+                    replaced.retain(|former| former.key != self.key());
+                    Some((self.key(), Some(self.entry(topic_id).encoded())))
+                }
+            });
+        }
+        let with_rules = replaced.iter().filter(|former| former.entry.rules().has_rules());
+        records.extend(with_rules.map(Replaced::without_rules));
+        Replacement { records, weakens }
+    }
+}
