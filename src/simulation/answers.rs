@@ -3,6 +3,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tidemark_core::names::REGISTER_TOPIC;
 use tidemark_kafka_client::{
     Answers, BrokerEndpoint, ClusterDescription, ClusterError, FetchedBatches, ListedOffset, OffsetAt,
     PartitionMetadata, Setting, TopicMetadata,
@@ -86,6 +87,16 @@ pub fn metadata(
         _ if cluster.is_starting() => Err(ErrorCode::UnknownTopicOrPartition.into()),
         (_, Some(topic)) => Ok(described(topic.id, false, &topic.terms)),
         (SYNCS_TOPIC, _) if has_syncs => Ok(described(Uuid::from_u128(1), false, &image.coordinators[..1])),
+        (REGISTER_TOPIC, _) if world.register.exists => {
+            let mut register = described(Uuid::from_u128(3), true, &image.coordinators[..1]);
+            if world.now_ms() < world.register.offline_until_ms {
+                register
+                    .partitions
+                    .values_mut()
+                    .for_each(|partition| partition.leader = Err(ErrorCode::LeaderNotAvailable.into()));
+            }
+            Ok(register)
+        }
         (TRANSACTIONS_TOPIC, _) if cluster.has_transactions => {
             Ok(described(Uuid::from_u128(2), true, &image.coordinators))
         }

@@ -32,6 +32,7 @@ mod ledger;
 pub mod log;
 mod manager;
 mod process;
+mod register;
 pub mod search;
 mod spec;
 mod world;

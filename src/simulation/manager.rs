@@ -10,6 +10,7 @@ use tidemark_core::storage::Storage as _;
 use tidemark_kafka::Leadership;
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::manage::ClusterStorage;
+use tidemark_kafka::register::{RegisterUse, RegisterWriter};
 use tidemark_kafka::{POLL_INTERVAL, until_next_poll};
 use tidemark_kafka::{StoredTopic, TopicRecords};
 use tidemark_operator::reconcile::due_deletions::{DUE_DELETIONS_INTERVAL, DeletionBlocker, request_due};
@@ -73,6 +74,11 @@ impl Manager {
         let storage = ClusterStorage::new(host.client(), topics, Arc::new(host.clone()))
             .with_metrics(Arc::clone(&metrics))
             .with_event_listener(Arc::new(host.clone()))
+            .with_register(RegisterUse::Manager(RegisterWriter {
+                id: "operator".to_owned(),
+                name: "KafkaCluster tidemark/simulated".to_owned(),
+                directory: None,
+            }))
             .with_leadership(leadership.clone());
         let storage = Arc::new(storage);
         storage.set_manages(manages);
@@ -134,10 +140,12 @@ impl Host {
         let reconciling = (0..)
             .zip(&*wakers)
             .map(|(topic, waker)| self.keep_reconciling(&reconciler, topic, waker));
+        let never = CancellationToken::new();
         // Each is polled only when it is woken.
         let jobs = futures::stream::FuturesUnordered::from_iter([
             keep_watching(&storage, &wakers).boxed(),
             storage.run_lowerings(CancellationToken::new()).boxed(),
+            storage.publish(&never).boxed(),
             self.keep_polling(&storage).boxed(),
             join_all(reconciling).map(drop).boxed(),
             self.keep_deleting(&storage).boxed(),
@@ -325,6 +333,11 @@ impl World {
         if !self.ledgers[topic].counts_same_groups_since(began_ms - 5) {
             return;
         }
+        // A change that waits for a troubled broker keeps its topic locked, also against the storing of a report.
+        let awaits_brokers = !is_calm
+            && self.stored[topic]
+                .as_ref()
+                .is_some_and(|stored| stored.note.is_some());
         let facts = &mut self.processes[process];
         facts.polls.last_mut().unwrap().ended_ms[topic] = Some(now_ms);
         let is_uncut =
@@ -336,7 +349,7 @@ impl World {
             began_ms,
             ended_ms: now_ms,
             trims: before.trims && after.trims,
-            can_store: facts.waiting_until_ms < began_ms,
+            can_store: facts.waiting_until_ms < began_ms && !awaits_brokers,
         };
         let polled = self.ledgers[topic].polled(
             process,

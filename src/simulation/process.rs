@@ -25,6 +25,8 @@ pub struct ProcessFacts {
     pub is_command: bool,
     pub is_running: bool,
     pub started_ms: i64,
+    /// Whether it is a manager that has yet to fetch the register which the cluster had at its start.
+    pub lacks_register: bool,
     /// The broker that it asks for metadata.
     pub connected: i32,
     /// How far its wall clock is ahead.
@@ -104,6 +106,7 @@ impl Host {
         let facts = ProcessFacts {
             is_command,
             is_running: true,
+            lacks_register: !is_command && world.register.exists,
             started_ms: world.now_ms(),
             connected: 1 + world.random.below(3) as i32,
             ..ProcessFacts::default()

@@ -21,6 +21,7 @@ use crate::hidden::HiddenReaders;
 use crate::ledger::{Checked, Ledger, Totals, Violation};
 use crate::log::{DAY_MS, Limits, RETENTION_MS};
 use crate::process::ProcessFacts;
+use crate::register::RegisterLog;
 use crate::spec::{Rule, Spec, Terms};
 
 pub type Shared = Arc<parking_lot::Mutex<World>>;
@@ -40,6 +41,7 @@ pub struct World {
     pub cluster: Cluster,
     pub(crate) hidden: HiddenReaders,
     pub network: Network,
+    pub register: RegisterLog,
     /// These three are by topic.
     pub(crate) ledgers: [Ledger; TOPICS.len()],
     pub resources: [Option<Resource>; TOPICS.len()],
@@ -81,6 +83,7 @@ impl World {
             cluster: Cluster::new(),
             hidden: HiddenReaders::default(),
             network: Network::default(),
+            register: RegisterLog::default(),
             ledgers: Default::default(),
             resources: Default::default(),
             stored: Default::default(),

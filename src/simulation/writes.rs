@@ -155,6 +155,19 @@ impl World {
             }
             _ => {}
         }
+        let defaults = self.cluster.image.defaults;
+        let deletes = match &write {
+            Write::Alter(edits) => checked_ms.is_some() && self.ledgers[topic].is_lowering(defaults, edits),
+            Write::DeleteRecords(_, below) => *below > 0,
+            Write::DeleteTopic(_) => true,
+            Write::Create(..) => false,
+        };
+        if deletes && self.processes[process].lacks_register {
+            self.check(
+                topic,
+                Err(Breach::RegisterUnread.because(format_args!("{write:?}"))),
+            );
+        }
         InFlight {
             topic,
             write,

@@ -112,6 +112,16 @@ fn without_probation_a_reader_that_pauses_loses_records_to_a_lowering() {
     is_caught(Defence::Probation, &[Step::Bursts], Breach::LostOnProbation, 1);
 }
 
+#[test]
+fn without_the_wait_for_the_register_a_manager_deletes_before_it_knows_the_rules() {
+    is_caught(
+        Defence::Register,
+        &[Step::LoseRegister],
+        Breach::RegisterUnread,
+        1,
+    );
+}
+
 /// Too rare for a random search. Another client raises further after each request in turn, and Tidemark is then held up.
 #[test]
 fn without_the_last_read_a_raise_overwrites_a_higher_value() {

@@ -6,7 +6,7 @@ use tidemark_testkit::random::rounds;
 
 #[test]
 fn every_history_keeps_the_guarantee() {
-    let findings = search(play, rounds(60, 50_000), |_, _| {});
+    let findings = search(play, rounds(70, 50_000), |_, _| {});
     assert!(findings.is_sound(), "{findings}");
     let Totals {
         trimmed,

@@ -39,6 +39,7 @@ mod probation;
 mod probation_on_engine;
 mod purges;
 mod races;
+mod register;
 mod returning;
 mod same_verdict;
 mod settling;

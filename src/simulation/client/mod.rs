@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tidemark_core::names::REGISTER_TOPIC;
 use tidemark_kafka_client::{
     Answers, Cache, ClusterClient, ClusterDescription, ClusterError, Commits, Coordinators, FetchedBatches,
     GroupDescription, GroupListing, GroupMember, GroupType, ListedOffset, Loaded, OffsetAt, Positions,
@@ -115,6 +116,12 @@ impl ClusterClient for SimulatedClient {
         &self,
         partitions: &BTreeMap<TopicPartition, OffsetAt>,
     ) -> Answers<TopicPartition, Option<ListedOffset>> {
+        if let Some(key) = partitions.keys().find(|key| *key.topic == *REGISTER_TOPIC) {
+            let start = self
+                .at_register(|_| answers::offset(&Log::default(), OffsetAt::Earliest))
+                .await;
+            return Answers::from([(key.clone(), start)]);
+        }
         self.by_leader(partitions.keys(), |key, log, _| {
             // Only the start of the syncs is asked for.
             let log = if *key.topic == *SYNCS_TOPIC {
@@ -163,11 +170,22 @@ impl ClusterClient for SimulatedClient {
             self.world.lock().keep_waiting(self.process, throttle);
             sleep(throttle).await;
         }
+        if *partition.topic == *REGISTER_TOPIC {
+            let fetched = self.at_register(|world| world.register.fetch(offset)).await?;
+            self.world.lock().processes[self.process].lacks_register = false;
+            return Ok(fetched);
+        }
         let one = std::iter::once(partition);
         let mut fetched = self
             .by_leader(one, |_, log, leader| answers::batches(log, leader, offset))
             .await;
         fetched.remove(partition).unwrap()
+    }
+
+    async fn produce(&self, _: &TopicPartition, batch: &[u8]) -> Result<(), ClusterError> {
+        self.at_register(|_| ()).await?;
+        self.world.lock().register.append(batch);
+        Ok(())
     }
 
     fn fetch_quota(&self) -> Option<ClusterError> {
@@ -374,6 +392,15 @@ impl ClusterClient for SimulatedClient {
     }
 
     async fn create_topic(&self, new: &NewTopic, _: Option<i16>) -> Result<Uuid, ClusterError> {
+        if new.name == REGISTER_TOPIC {
+            self.read(self.connected(true), |_| ()).await?;
+            let existed = std::mem::replace(&mut self.world.lock().register.exists, true);
+            return if existed {
+                Err(ErrorCode::TopicAlreadyExists.into())
+            } else {
+                Ok(Uuid::from_u128(3))
+            };
+        }
         let (topic, config) = (topic_named(&new.name).unwrap(), new.config.iter().cloned());
         let overrides = config.filter_map(|(key, value)| Some((key, value?))).collect();
         // A broker takes its default, `num.partitions`, for a request without a number.

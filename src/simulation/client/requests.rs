@@ -184,6 +184,18 @@ impl SimulatedClient {
         answers
     }
 
+    /// Asks the leader of the register.
+    pub(super) async fn at_register<T>(&self, answer: impl FnOnce(&World) -> T) -> Result<T, ClusterError> {
+        let connected = self.connected(false);
+        let leader = self.world.lock().cluster.broker(connected).image.coordinators[0].leader;
+        let at_leader = |world: &World| {
+            let is_online = world.register.offline_until_ms <= world.now_ms();
+            let leads = is_online && world.cluster.image.coordinators[0].leader == leader;
+            leads.then(|| answer(world)).ok_or(ErrorCode::NotLeaderOrFollower)
+        };
+        Ok(self.read(leader, at_leader).await??)
+    }
+
     /// An `OffsetFetch` with `require_stable`, which waits a while for the followers of a new coordinator.
     pub(super) async fn read_stable(&self, broker: i32, number: usize) -> Result<(), ClusterError> {
         let is_stale = |world: &World| {

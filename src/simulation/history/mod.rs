@@ -104,6 +104,7 @@ const TROUBLES: &[Step] = {
         AddPartition,
         Nights,
         Bursts,
+        LoseRegister,
     ]
 };
 

@@ -86,7 +86,7 @@ impl Team<'_> {
         let owed = [
             (self.way_out.is_some(), 2 * POLLS_PER_WAY_OUT),
             (count(&[SpoilRead, SpoilWrite]) > 0, 7),
-            (count(&[StartEmpty]) > 0, 2),
+            (count(&[StartEmpty, LoseRegister]) > 0, 2),
             (
                 count(&[ExpireGroup, QuietWeeks, Outage, DeleteGroup, StartOver, Abandon]) > 0,
                 4,

@@ -111,6 +111,8 @@ pub enum Step {
     Nights,
     /// Loads come in bursts after a lowering of `retention.bytes`.
     Bursts,
+    /// The register has no leader for a while, and the manager may start meanwhile.
+    LoseRegister,
 }
 
 /// What a step is about. It uses what it needs.
@@ -186,6 +188,20 @@ impl Team<'_> {
             }
             Step::ApplyChange | Step::ApplyTrim => self.apply(step, topic),
             Step::Kill => simulation.kill(),
+            Step::LoseRegister => {
+                let for_s = self.random.pick(&[2, 15, 50]);
+                let for_ms = for_s as i64 * 1_000;
+                {
+                    let mut world = simulation.world();
+                    world.register.offline_until_ms =
+                        world.register.offline_until_ms.max(world.now_ms() + for_ms);
+                    world.cluster.unsettle(for_ms);
+                }
+                self.calm_at = self.calm_at.max(Instant::now() + seconds(for_s));
+                if !self.random.one_in(3) {
+                    simulation.restart();
+                }
+            }
             Step::Freeze => {
                 let time = seconds(self.random.pick(&[3, 20, 70]));
                 simulation.manager().inspect(|manager| manager.freeze(time));

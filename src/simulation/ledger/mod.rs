@@ -71,6 +71,8 @@ pub enum Breach {
     NeedlessDoubt,
     /// What is declared and allowed has not come about after the faults have ended.
     NeverSettled,
+    /// A manager has lowered, trimmed or deleted without knowing the rules that others have published.
+    RegisterUnread,
     /// What has happened is not what the plan had said.
     Mispredicted,
     /// A change is blocked although nothing speaks against it.
