@@ -8,7 +8,6 @@ use tidemark_kafka_client::{ClusterClient, Setting};
 use tidemark_protocol::admin::ConfigResource;
 
 use crate::observe::settings::describe;
-use crate::planned::replicas;
 
 const DEFAULT_REPLICAS: &str = "default.replication.factor";
 
@@ -57,7 +56,8 @@ async fn few_replicas(client: &impl ClusterClient, brokers: &[i32]) -> Option<Fe
     let found = client
         .metadata(Some(&BTreeSet::from([REGISTER_TOPIC.into()])))
         .await;
-    let count = replicas(&found.ok()?.remove(REGISTER_TOPIC)?.ok()?)?;
+    let register = found.ok()?.remove(REGISTER_TOPIC)?.ok()?;
+    let count = i16::try_from(register.partitions.get(&0)?.replicas.len()).ok()?;
     (count < default).then_some(FewReplicas { count, default })
 }
 
