@@ -109,7 +109,7 @@ pub fn metadata(
         Some(names) => names.iter().map(|name| (Arc::clone(name), find(name))).collect(),
         None => TOPICS
             .into_iter()
-            .chain([OFFSETS_TOPIC, SYNCS_TOPIC])
+            .chain([OFFSETS_TOPIC, SYNCS_TOPIC, REGISTER_TOPIC])
             .map(|name| (Arc::from(name), find(name)))
             .filter(|(_, found)| found.is_ok())
             .collect(),

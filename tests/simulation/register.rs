@@ -33,6 +33,25 @@ fn a_manager_that_starts_without_the_register_only_raises() {
 }
 
 #[test]
+fn a_broker_that_starts_and_lists_no_topic_does_not_show_that_there_is_no_register() {
+    for starting_ms in [300, 1_500, 5_000, 12_000] {
+        play(10, async |simulation| {
+            lose_register(simulation, 300_000);
+            simulation.restart();
+            simulation.wait(5).await;
+            simulation.world().cluster.start_empty(starting_ms);
+            simulation.wait(starting_ms as u64 / 1_000 + 1).await;
+            declare(simulation, Spec::days(20)).await;
+            assert_eq!(
+                setting(simulation, RETENTION_MS),
+                Some(30 * DAY_MS),
+                "{starting_ms}"
+            );
+        });
+    }
+}
+
+#[test]
 fn a_manager_that_has_read_it_goes_on_and_reports_the_failure() {
     play(10, async |simulation| {
         lose_register(simulation, 300_000);

@@ -231,6 +231,9 @@ impl Observer {
             Some(register) => register.read_beside(&self.client, polling).await?,
             None => polling.await?,
         };
+        if let (None, Some(register)) = (register, states.register()) {
+            register.read_if_inconclusive(&self.client).await;
+        }
         // Who declares nothing has no topics that could be mistaken for those of another cluster.
         if !self.scope.is_wide() {
             confirm_cluster(&self.scope.records, &state.cluster.id).await?;

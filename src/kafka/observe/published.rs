@@ -124,7 +124,7 @@ impl Published {
             ReadOutcome::Denied(error) | ReadOutcome::Failed(error) => {
                 Some(format!("{REGISTER_TOPIC} cannot be read: {error}"))
             }
-            ReadOutcome::Read | ReadOutcome::Absent => None,
+            ReadOutcome::Read | ReadOutcome::Absent | ReadOutcome::NoTopics => None,
         }
     }
 

@@ -16,7 +16,9 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
 use tidemark_core::names::REGISTER_TOPIC;
-use tidemark_kafka_client::{ClusterClient, ClusterError, NeededAcl, TopicPartition};
+use tidemark_kafka_client::{
+    Answers, ClusterClient, ClusterError, NeededAcl, OFFSETS_TOPIC, TopicMetadata, TopicPartition,
+};
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -61,9 +63,19 @@ pub enum RegisterUse {
 pub(crate) enum ReadOutcome {
     Read,
     Absent,
+    /// The broker lists no topic at all, as while it starts. That says nothing once a topic has been seen.
+    NoTopics,
     /// Kafka also denies a topic that does not exist.
     Denied(ClusterError),
     Failed(ClusterError),
+}
+
+/// What a read that has come to the end has found.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Found {
+    Register,
+    OtherTopics,
+    NoTopics,
 }
 
 /// What the reads have found.
@@ -81,24 +93,24 @@ pub(crate) struct RegisterView {
 impl RegisterView {
     /// Whether a check may rest on the contents.
     pub fn is_known(&self) -> bool {
-        self.has_been_read || self.is_absent()
+        self.has_been_read || matches!(self.last_read, Some(ReadOutcome::Absent))
     }
 
-    fn is_absent(&self) -> bool {
-        matches!(self.last_read, Some(ReadOutcome::Absent))
+    /// Whether the last read has neither found the register nor shown that there is none.
+    pub fn is_inconclusive(&self) -> bool {
+        match &self.last_read {
+            Some(ReadOutcome::NoTopics) => true,
+            Some(ReadOutcome::Failed(error)) => error.code() == Some(ErrorCode::UnknownTopicOrPartition),
+            _ => false,
+        }
     }
 
-    fn seems_absent(&self) -> bool {
-        let is_unknown = |error: &ClusterError| error.code() == Some(ErrorCode::UnknownTopicOrPartition);
-        self.is_absent() || matches!(&self.last_read, Some(ReadOutcome::Failed(error)) if is_unknown(error))
-    }
-
-    /// `exists` is the answer of a read that has come to the end.
-    fn end_read(&mut self, exists: Result<bool, ClusterError>) {
-        let outcome = match (exists, self.contents.gap()) {
-            (Ok(false), _) => ReadOutcome::Absent,
-            (Ok(true), None) => ReadOutcome::Read,
-            (Ok(true), Some(gap)) => ReadOutcome::Failed(ClusterError::explained(
+    fn end_read(&mut self, found: Result<Found, ClusterError>) {
+        let outcome = match (found, self.contents.gap()) {
+            (Ok(Found::NoTopics), _) => ReadOutcome::NoTopics,
+            (Ok(Found::OtherTopics), _) => ReadOutcome::Absent,
+            (Ok(Found::Register), None) => ReadOutcome::Read,
+            (Ok(Found::Register), Some(gap)) => ReadOutcome::Failed(ClusterError::explained(
                 ErrorCode::MessageTooLarge,
                 gap.to_string(),
             )),
@@ -119,6 +131,8 @@ impl RegisterView {
 pub struct Register {
     pub(crate) used_by: RegisterUse,
     cursor: tokio::sync::Mutex<Option<Cursor>>,
+    /// A topic that was listed, on a cluster that does not show `__consumer_offsets`.
+    listed_topic: Mutex<Option<Arc<str>>>,
     view: Mutex<RegisterView>,
 }
 
@@ -161,19 +175,20 @@ impl Register {
         client: &impl ClusterClient,
         poll: impl Future<Output = Result<T, E>>,
     ) -> Result<T, E> {
-        let was_absent = self.view().is_absent();
         let reading = async {
-            if !was_absent {
-                self.read_for_poll(client).await;
-            }
+            self.read_for_poll(client).await;
             Ok(())
         };
         let (polled, ()) = futures::future::try_join(poll, reading).await?;
-        // A broker that starts knows no topic, so its word counts only after the poll.
-        if self.view().seems_absent() {
+        self.read_if_inconclusive(client).await;
+        Ok(polled)
+    }
+
+    /// Call it after topics have been read, because a broker that was starting may know the register by now.
+    pub(crate) async fn read_if_inconclusive(&self, client: &impl ClusterClient) {
+        if self.view().is_inconclusive() {
             self.read_for_poll(client).await;
         }
-        Ok(polled)
     }
 
     async fn read_for_poll(&self, client: &impl ClusterClient) {
@@ -191,44 +206,78 @@ impl Register {
     /// # Errors
     /// The end was not reached. The outcome is also kept, beside what was read before.
     pub async fn read(&self, client: &impl ClusterClient) -> Result<bool, ClusterError> {
-        let exists = Box::pin(self.read_with_retries(client)).await;
-        let exists = exists.map_err(|error| error.needing(NeededAcl::Topic("Read", REGISTER_TOPIC)));
-        self.view().end_read(exists.clone());
-        exists
+        let found = Box::pin(self.read_with_retries(client)).await;
+        let found = found.map_err(|error| error.needing(NeededAcl::Topic("Read", REGISTER_TOPIC)));
+        self.view().end_read(found.clone());
+        Ok(found? == Found::Register)
     }
 
-    async fn read_with_retries(&self, client: &impl ClusterClient) -> Result<bool, ClusterError> {
+    async fn read_with_retries(&self, client: &impl ClusterClient) -> Result<Found, ClusterError> {
         let (mut cursor, began) = (self.cursor.lock().await, Instant::now());
         loop {
-            let exists = self.catch_up(client, &mut cursor).await;
-            let may_pass = exists.as_ref().is_err_and(ClusterError::is_transient);
+            let found = self.catch_up(client, &mut cursor).await;
+            let may_pass = found.as_ref().is_err_and(ClusterError::is_transient);
             let is_first = {
                 let view = self.view();
                 !view.has_been_read && view.failures == 0
             };
             if !may_pass || !is_first || began.elapsed() >= RETRY_FOR {
-                return exists;
+                return found;
             }
             sleep(RETRY_PAUSE).await;
         }
+    }
+
+    /// One answer on the register. Where it is unknown, the answer has another topic if the broker lists any.
+    async fn describe(
+        &self,
+        client: &impl ClusterClient,
+    ) -> Result<Answers<Arc<str>, TopicMetadata>, ClusterError> {
+        let other = self
+            .listed_topic
+            .lock()
+            .clone()
+            .unwrap_or_else(|| OFFSETS_TOPIC.into());
+        let mut names = BTreeSet::from([Arc::from(REGISTER_TOPIC)]);
+        if !matches!(
+            self.view().last_read,
+            Some(ReadOutcome::Read | ReadOutcome::Denied(_))
+        ) {
+            names.insert(other);
+        }
+        let topics = client.metadata(Some(&names)).await?;
+        let is_unknown = |error: &ClusterError| error.code() == Some(ErrorCode::UnknownTopicOrPartition);
+        let has_register = topics
+            .get(REGISTER_TOPIC)
+            .is_some_and(|found| !found.as_ref().is_err_and(is_unknown));
+        if has_register || topics.values().any(Result::is_ok) {
+            return Ok(topics);
+        }
+        let all = client.metadata(None).await?;
+        *self.listed_topic.lock() = all
+            .iter()
+            .find(|(_, found)| found.is_ok())
+            .map(|(name, _)| Arc::clone(name));
+        Ok(all)
     }
 
     async fn catch_up(
         &self,
         client: &impl ClusterClient,
         known: &mut Option<Cursor>,
-    ) -> Result<bool, ClusterError> {
-        let names = BTreeSet::from([Arc::from(REGISTER_TOPIC)]);
-        let metadata = match client.metadata(Some(&names)).await?.remove(REGISTER_TOPIC) {
+    ) -> Result<Found, ClusterError> {
+        let mut topics = self.describe(client).await?;
+        let metadata = match topics.remove(REGISTER_TOPIC) {
             Some(Ok(metadata)) => metadata,
             Some(Err(error)) if error.code() != Some(ErrorCode::UnknownTopicOrPartition) => {
                 return Err(error);
             }
-            // One answer does not end the entries that were read.
+            _ if !topics.values().any(Result::is_ok) => return Ok(Found::NoTopics),
+            // One answer does not end the entries that were read, because its broker may lag.
             _ if known.take().is_some() => return Err(ErrorCode::UnknownTopicOrPartition.into()),
             _ => {
                 self.view().contents = Contents::default();
-                return Ok(false);
+                return Ok(Found::OtherTopics);
             }
         };
         // A fetch would keep looking for a leader.
@@ -245,6 +294,6 @@ impl Register {
                 .as_ref()
                 .is_err_and(|error| error.code() == Some(ErrorCode::OffsetOutOfRange))
         });
-        fetched.map(|()| true)
+        fetched.map(|()| Found::Register)
     }
 }

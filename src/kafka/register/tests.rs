@@ -44,7 +44,7 @@ fn register(records: &[(&str, Value)]) -> Register {
         let key = Key::parse(key.as_bytes()).unwrap();
         register.view().contents.take(offset, key, value.as_deref());
     }
-    register.view().end_read(Ok(true));
+    register.view().end_read(Ok(Found::Register));
     register
 }
 
@@ -222,7 +222,7 @@ async fn only_ownership_lapses_and_an_entry_ends_with_its_topic_or_its_tombstone
 
 #[tokio::test]
 async fn what_cannot_be_read_blocks_unless_it_is_denied_absent_or_was_read_before() {
-    let ended = |register: Register, exists: Result<bool, ErrorCode>| {
+    let ended = |register: Register, exists: Result<Found, ErrorCode>| {
         register.view().end_read(exists.map_err(Into::into));
         register
     };
@@ -232,7 +232,7 @@ async fn what_cannot_be_read_blocks_unless_it_is_denied_absent_or_was_read_befor
     let everywhere = json!([{"standing": "Vanished", "groups": [{"name": "a", "partitions": "0-2000000000"}],
         "least": [], "spreads": [], "lags": []}]);
     for (register, blocks, words) in [
-        (ended(unread(), Ok(false)), false, ""),
+        (ended(unread(), Ok(Found::OtherTopics)), false, ""),
         (
             ended(unread(), Err(ErrorCode::TopicAuthorizationFailed)),
             false,
@@ -240,9 +240,18 @@ async fn what_cannot_be_read_blocks_unless_it_is_denied_absent_or_was_read_befor
         ),
         (ended(register(&[]), failed), false, "cannot be read"),
         (unread(), true, "has not been read yet"),
+        (
+            ended(unread(), Ok(Found::NoTopics)),
+            true,
+            "has not been read yet",
+        ),
         (ended(unread(), failed), true, "cannot be read"),
-        (ended(ended(unread(), Ok(false)), failed), true, "cannot be read"),
-        (ended(with_gap, Ok(true)), true, "memory limit"),
+        (
+            ended(ended(unread(), Ok(Found::OtherTopics)), failed),
+            true,
+            "cannot be read",
+        ),
+        (ended(with_gap, Ok(Found::Register)), true, "memory limit"),
         (register(&[("orders/a", json!("text"))]), true, "is invalid"),
         (register(&[("clicks/a", json!("text"))]), false, ""),
         (with_entry(json!({"minAgeMs": -1})), true, "is invalid"),
@@ -342,7 +351,7 @@ proptest! {
         }
         let register = Register::default();
         cursor::take_batches(&mut register.view().contents, &writer.into_batch(NOW), &mut 0, &mut (1 << 30)).unwrap();
-        register.view().end_read(Ok(true));
+        register.view().end_read(Ok(Found::Register));
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
         let verdict = runtime.block_on(async {
             let polled = poll(vec![group("billing", 10)], &register).await;

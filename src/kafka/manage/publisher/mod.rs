@@ -225,8 +225,12 @@ impl Publisher<'_> {
         let (Some((register, writer)), Ok(sender)) = (self.writing(), self.0.sender()) else {
             return Ok(());
         };
-        let (client, is_known) = (self.0.client(), register.view().is_known());
-        if !is_known {
+        let client = self.0.client();
+        let is_unread = {
+            let view = register.view();
+            !view.is_known() && !view.is_inconclusive()
+        };
+        if is_unread {
             // No poll waits for a quota.
             register.read(client).await?;
         }
