@@ -208,6 +208,15 @@ fn ranges_reach_the_policy_and_only_the_service_of_a_load_balancer() {
                 if has_ranges {
                     values += &format!(",{section}.sourceRanges={{192.0.2.0/24}}");
                 }
+                if (section, kind, has_ranges) == ("service", "LoadBalancer", true) {
+                    ends_with(
+                        &template("tidemark", &["--set", &values]),
+                        1,
+                        "set external.advertise",
+                    )
+                    .unwrap();
+                    values = values.replace(&format!("{opening},"), "");
+                }
                 let manifests = charted(&values);
                 let (policy, port) = (policy(&manifests), ports[usize::from(is_secure)]);
                 assert!(admits(&policy, &OFFICE, port), "{values}");

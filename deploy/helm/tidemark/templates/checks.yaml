@@ -79,6 +79,12 @@ here leaves nothing half installed. This file makes no object.
 {{- end }}
 {{- end }}
 
+{{- /* kube-proxy holds pods to the filter of a load balancer too, and all clients are sent to the advertised address. */}}
+{{- if and (hasKey $outside "service") (eq .Values.service.type "LoadBalancer") .Values.service.sourceRanges .Values.engine.advertise }}
+{{- $cure := "set external.advertise and external.sourceRanges in place of engine.advertise, service.type and service.sourceRanges" }}
+{{- fail (printf "at '/engine/advertise': %s sends the pods of this cluster through the load balancer, where service.sourceRanges locks them out; %s" .Values.engine.advertise $cure) }}
+{{- end }}
+
 {{- if and .Values.external.advertise .Values.external.nodePort }}
 {{- if eq (toString .Values.external.nodePort) (toString .Values.service.nodePort) }}
 {{- fail (printf "at '/external/nodePort': %v is service.nodePort too; choose another port" .Values.external.nodePort) }}
