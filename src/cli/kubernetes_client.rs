@@ -2,12 +2,18 @@
 //!
 //! `kube` reads `HTTPS_PROXY` too, but unlike kubectl it sends requests for loopback addresses through it, applies
 //! `NO_PROXY` to the `proxy-url` of a kubeconfig, and does not let a domain in that list cover its subdomains.
+use std::time::Duration;
+
 use anyhow::Context as _;
-use http::Uri;
+use http::{Request, Response, Uri};
 use hyper_util::client::proxy::matcher::Matcher;
+use kube::client::Body;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
 use tidemark_net::web::is_loopback;
+
+/// The time for a whole answer, or for the start of a watch. The API server gives up a request after a minute.
+const DEADLINE: Duration = Duration::from_secs(65);
 
 /// The configuration of a context of the kubeconfig; of the current one without a name.
 pub(crate) async fn config(kubeconfig: Kubeconfig, context: Option<String>) -> anyhow::Result<Config> {
@@ -32,7 +38,38 @@ pub(crate) async fn infer() -> anyhow::Result<Client> {
         _ => Config::infer().await?,
     };
     config.apply_debug_overrides();
-    Client::try_from(config).context("create a Kubernetes client")
+    Ok(with_deadlines(
+        Client::try_from(config).context("create a Kubernetes client")?,
+    ))
+}
+
+/// `kube` waits for an answer for ever, and a timeout of its connections would end quiet watches too.
+fn with_deadlines(client: Client) -> Client {
+    let namespace = client.default_namespace().to_owned();
+    let send = move |request: Request<Body>| {
+        let client = client.clone();
+        async move {
+            let mut parameters = request.uri().query().unwrap_or_default().split('&');
+            let is_watch = parameters.any(|parameter| parameter == "watch=true");
+            let answer = async {
+                let response = client.send(request).await?;
+                if is_watch {
+                    return Ok(response);
+                }
+                let (head, body) = response.into_parts();
+                Ok(Response::from_parts(
+                    head,
+                    Body::from(body.collect_bytes().await?),
+                ))
+            };
+            let late = |_| {
+                let why = format!("the API server has not answered within {} s", DEADLINE.as_secs());
+                Err(kube::Error::Service(why.into()))
+            };
+            tokio::time::timeout(DEADLINE, answer).await.unwrap_or_else(late)
+        }
+    };
+    Client::new(tower::service_fn(send), namespace)
 }
 
 /// `proxy-url` of the context's cluster, to which `NO_PROXY` does not apply.

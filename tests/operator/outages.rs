@@ -30,6 +30,21 @@ fn the_engine_and_the_operator_fail_in_every_way() {
     the_kind_comes_later();
 }
 
+#[test]
+fn a_request_that_the_api_server_never_answers_is_given_up() {
+    let scene = Scene::start();
+    let Scene {
+        kube, stub, proxy, ..
+    } = &scene;
+    let hits = proxy.hits();
+    proxy.fail(Method::PATCH, "/topics/raised/status", Fault::Hang, 1);
+    apply(kube, "raised", "{config: {retention.ms: 7d}}");
+    until("the write of the status", TIMEOUT, || proxy.hits() > hits);
+    apply(kube, "raised", "{config: {retention.ms: 8d}}");
+    ready(kube, "raised", "True/Applied");
+    assert_eq!(stub.value("raised", "retention.ms"), "691200000");
+}
+
 fn replies_are_lost(scene: &Scene) {
     let Scene { kube, stub, .. } = scene;
     stub.engine().lose_replies = 2;

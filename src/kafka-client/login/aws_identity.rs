@@ -16,8 +16,6 @@ use aws_config::{BehaviorVersion, Region};
 use aws_credential_types::Credentials;
 use aws_credential_types::provider::ProvideCredentials as _;
 use aws_credential_types::provider::error::CredentialsError;
-use aws_smithy_http_client::tls::Provider;
-use aws_smithy_http_client::tls::rustls_provider::CryptoMode;
 use aws_smithy_types::error::ErrorMetadata;
 use futures::FutureExt as _;
 use tidemark_core::telemetry::text::shortened;
@@ -25,6 +23,7 @@ use tidemark_net::secret::Secret;
 use tracing::instrument::WithSubscriber as _;
 use tracing::subscriber::NoSubscriber;
 
+use super::aws_http;
 use super::endpoints::TIMEOUT;
 
 /// For how long credentials count as valid. Temporary ones are renewed by AWS at least five minutes before
@@ -100,9 +99,7 @@ impl AwsIdentity {
 
     async fn look_up(&self, region: &str) -> Result<Credentials, String> {
         let region = Region::new(self.sts_region.as_deref().unwrap_or(region).to_owned());
-        let http = aws_smithy_http_client::Builder::new()
-            .tls_provider(Provider::Rustls(CryptoMode::Ring))
-            .build_https();
+        let http = aws_http::client();
         let found = match &self.credentials {
             Some(key) => key.into(),
             None => {

@@ -1,4 +1,5 @@
 //! Who a client is, and where its tokens come from.
+mod aws_http;
 mod aws_identity;
 mod cached;
 mod endpoints;

@@ -387,6 +387,25 @@ async fn aws_credentials_come_from_where_the_environment_says() {
         let error = with(3, &[("AWS_PROFILE", profile)]).await;
         assert!(error.contains("export-credentials"), "{error}");
     }
+    // This address reaches the same server, and is no name of loopback.
+    let (unprotected, requests) = (web_sts.replace("127.0.0.1", "0.0.0.0"), to_web_sts.lock().len());
+    let plain = [("AWS_ENDPOINT_URL", &*unprotected)];
+    let of_role = with(3, &[plain[0], ("AWS_PROFILE", "admin")]).await;
+    let of_web = with(
+        3,
+        &[
+            plain[0],
+            ("AWS_WEB_IDENTITY_TOKEN_FILE", &token),
+            ("AWS_ROLE_ARN", "arn:web"),
+        ],
+    )
+    .await;
+    assert!(
+        of_role.contains("needs https") && of_web.contains("needs https"),
+        "{of_role}\n{of_web}"
+    );
+    assert_eq!(to_web_sts.lock().len(), requests);
+
     let denied = with(4, &[("AWS_ENDPOINT_URL_STS", &denying)]).await;
     assert!(
         denied.contains("(AccessDenied)") && !denied.contains("t0ken"),
