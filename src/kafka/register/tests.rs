@@ -308,7 +308,7 @@ fn foreign_record() -> impl Strategy<Value = (String, Option<Vec<u8>>)> {
         json!({"spec": {"spentAcceptances": ["x"]}, "topicId": "former"}),
         json!({"readers": {"groupTimes": [{"name": "archive", "hasComeBack": true}]}}),
         json!({"readers": {"positionBounds": [{"standing": "Vanished", "least": [], "spreads": [], "lags": [],
-            "groups": [{"name": "archive", "partitions": "0-1040000"}]}]}}),
+            "groups": [{"name": "archive", "partitions": "0-1000"}]}]}}),
         gone_at(10),
     ]);
     let of_another = fields.prop_map(|mut fields| {
