@@ -261,14 +261,14 @@ impl AtRest {
         };
         recall_expired(&mut readers, &desired.readers, log);
         let with_gaps = |partition| Some(gaps.get(&partition)?.around(log(partition)?));
-        let gone = self.consumers.as_gone(record, &desired.readers, with_gaps);
+        let partitions = usize::try_from(record.partitions).unwrap_or(0);
+        let consumers = self.consumers.on_topic(record.id);
+        let gone = consumers.as_gone(partitions, &desired.readers, with_gaps);
         add_gone(&mut readers, &cross_gaps(gone));
         let mut with_ignored = readers.clone();
         add_gone(
             &mut with_ignored,
-            &self
-                .consumers
-                .as_gone(record, &ReadersPolicy::default(), with_gaps),
+            &consumers.as_gone(partitions, &ReadersPolicy::default(), with_gaps),
         );
         readers.extend(desired.readers.declared.iter().map(|declared| {
             let since_ms = declared.unread_since_ms(now_ms).unwrap_or(i64::MIN);

@@ -1,8 +1,8 @@
 //! The consumers without a group, except topic browsers. The broker knows such a consumer for ten minutes after a
 //! fetch; here it is kept for as long as the offsets of a stopped group last, also over a restart.
+use std::cell::LazyCell;
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
-use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tidemark_broker::groups::fetchers;
@@ -16,7 +16,6 @@ use uuid::Uuid;
 use super::TopicReaders;
 use crate::readers::trim::kept_bytes;
 use crate::topics::catalog::{Catalog, TopicState};
-use crate::topics::record::TopicRecord;
 
 /// Begins the keys in the store; the id of a topic follows.
 pub(crate) const KEY_PREFIX: &str = "blocking-consumers/";
@@ -55,17 +54,6 @@ impl RememberedConsumers {
         })
     }
 
-    /// See [`UncommittedReaders::as_gone`].
-    pub fn as_gone(
-        &self,
-        topic: &TopicRecord,
-        policy: &ReadersPolicy,
-        log: impl Fn(i32) -> Option<Range<i64>>,
-    ) -> Vec<Reader> {
-        let partitions = usize::try_from(topic.partitions).unwrap_or(0);
-        self.on_topic(topic.id).as_gone(partitions, policy, log)
-    }
-
     pub fn contains(&self, topic_id: Uuid, name: &str) -> bool {
         let known = self.known.lock();
         known
@@ -73,7 +61,7 @@ impl RememberedConsumers {
             .is_some_and(|known| known.contains(ReaderKind::Fetcher, name))
     }
 
-    fn on_topic(&self, topic_id: Uuid) -> UncommittedReaders {
+    pub fn on_topic(&self, topic_id: Uuid) -> UncommittedReaders {
         self.known.lock().get(&topic_id).cloned().unwrap_or_default()
     }
 
@@ -163,14 +151,23 @@ pub(crate) fn follow_consumers(sources: &TopicReaders, catalog: &Catalog) -> Vec
             }
             let count = known.0.len();
             known.follow(&observed, now_ms);
-            let committing = sources.groups.committing_clients(name, id);
-            known
-                .0
-                .retain(|consumer| !has_group(consumer, &observed, &committing, now_ms));
+            forget_those_with_a_group(sources, &topic, known);
             changed.extend((known.0.len() < count).then(|| name.clone()));
         });
     }
     changed
+}
+
+/// See [`UncommittedReaders::as_gone`]. One that has committed since the last tick is not among them.
+pub(crate) fn as_gone(
+    sources: &TopicReaders,
+    topic: &TopicState,
+    policy: &ReadersPolicy,
+    log: impl Fn(i32) -> Option<Range<i64>>,
+) -> Vec<Reader> {
+    let mut known = sources.consumers.on_topic(topic.record.id);
+    forget_those_with_a_group(sources, topic, &mut known);
+    known.as_gone(usize::try_from(topic.record.partitions).unwrap_or(0), policy, log)
 }
 
 /// Forgets and returns the consumers that are gone and that their topic ignores. Blocks.
@@ -203,16 +200,18 @@ pub(crate) fn expire_consumers(sources: &TopicReaders) {
 
 /// A consumer that assigns itself partitions seems to have no group until its first commit. That takes it out of view
 /// before its ten minutes are over, and its group counts in its place.
-fn has_group(
-    consumer: &UncommittedReader,
-    observed: &[Reader],
-    committing: &[Arc<str>],
-    now_ms: i64,
-) -> bool {
-    let mut positions = consumer.positions.iter();
-    committing.iter().any(|client| **client == *consumer.name)
-        && !observed
-            .iter()
-            .any(|reader| consumer.is(reader.kind, &reader.name))
-        && positions.any(|last| now_ms.saturating_sub(last.last_seen_ms) < fetchers::RETENTION_MS)
+fn forget_those_with_a_group(sources: &TopicReaders, topic: &TopicState, known: &mut UncommittedReaders) {
+    let (record, now_ms) = (&topic.record, sources.clock.wall_ms());
+    let committing = LazyCell::new(|| sources.groups.committing_clients(&record.name, record.id));
+    let observed = LazyCell::new(|| sources.observed(topic));
+    known.0.retain(|consumer| {
+        let mut positions = consumer.positions.iter();
+        let has_group = positions
+            .any(|last| now_ms.saturating_sub(last.last_seen_ms) < fetchers::RETENTION_MS)
+            && committing.iter().any(|client| **client == *consumer.name)
+            && !observed
+                .iter()
+                .any(|reader| consumer.is(reader.kind, &reader.name));
+        !has_group
+    });
 }

@@ -109,7 +109,7 @@ impl TopicReaders {
     pub(crate) fn consumers_as_gone(&self, topic: &TopicState, policy: &ReadersPolicy) -> Vec<Reader> {
         let with_gaps =
             |partition: i32| Some(topic.log(partition)?.gaps().around(offsets(topic, partition)?));
-        let mut gone = self.consumers.as_gone(&topic.record, policy, with_gaps);
+        let mut gone = consumers::as_gone(self, topic, policy, with_gaps);
         cross_gaps(&mut gone, topic, policy);
         gone
     }

@@ -38,6 +38,18 @@ async fn a_consumer_without_a_group_only_holds_trim_back_for_as_long_as_offsets_
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_consumer_counts_as_its_group_from_its_first_commit_on() {
+    let mut scene = Scene::new().await;
+    scene.apply("t", &at_once(trimmed())).await;
+    scene.ten_days("t", 0).await;
+    scene.kafka.fetch("t", 0, 10, 0).await.unwrap();
+    scene.engine.run_periodic_work().await;
+    scene.kafka.fetch("t", 0, 40, 0).await.unwrap();
+    scene.kafka.commit("billing", "t", 0, 45).await.unwrap();
+    assert_eq!(after_pass(&scene).await, (40, Reason::KeptForReader));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_commit_beyond_the_end_stays_unknown_when_the_log_grows() {
     let mut scene = Scene::read_to("billing", 108, &at_once(trimmed())).await;
     scene.segment("t", 0, 10, T).await;
