@@ -83,9 +83,7 @@ impl SimulatedEngine {
             }),
             partitions: Some(partitions),
             config: config.map(|(key, ms)| (key.to_owned(), ms.to_string())).into(),
-            trim: trim_days.map(|days| TrimPolicy {
-                older_than_ms: days * DAY,
-            }),
+            trim: trim_days.map(|days| TrimPolicy::older_than(days * DAY)),
             ..DesiredTopic::default()
         };
         desired.readers.headroom_ms = Some(HOUR);

@@ -168,7 +168,7 @@ async fn trim(other: &KafkaClient, client: KafkaClient, names: &[String]) {
     );
     let storage = ClusterStorage::new(client, topics, Arc::<ManualClock>::clone(&clock));
     let mut desired = DesiredTopic {
-        trim: Some(TrimPolicy { older_than_ms: HOUR }),
+        trim: Some(TrimPolicy::older_than(HOUR)),
         ..DesiredTopic::default()
     };
     desired.readers.ignored.push(IgnoredReader {

@@ -34,7 +34,10 @@ webhooks:
     matchConditions:
       # What the operator itself writes, status and finalizer, is no reason to ask it.
       - name: spec-changes-or-topic-goes
-        expression: request.operation != 'UPDATE' || object.spec != oldObject.spec
+        expression: >-
+          request.operation != 'UPDATE' || object.spec != oldObject.spec
+          || object.metadata.?annotations[?'tidemark.dev/accept-loss'].orValue('') != ''
+          && object.metadata.?annotations[?'tidemark.dev/accept-loss'] != oldObject.metadata.?annotations[?'tidemark.dev/accept-loss']
       # A namespace that is being removed must not hang on a refusal; the data stays until its readers have caught up.
       - name: not-by-a-controller-of-kubernetes
         expression: >-

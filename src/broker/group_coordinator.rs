@@ -62,6 +62,8 @@ pub struct FetchPosition {
     pub topic_id: Uuid,
     pub partition: i32,
     pub offset: i64,
+    /// The first offset that the partition has.
+    pub log_start: i64,
 }
 
 /// A group coordinator, with the operations of Kafka's `GroupCoordinator`. A response that confirms a change

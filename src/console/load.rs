@@ -9,7 +9,7 @@ use tidemark_core::contract::{
 };
 use tidemark_core::storage::StorageError;
 use tidemark_core::storage::inspect::{ClusterSurvey, InspectStorage};
-use tidemark_core::survey::{Survey, SurveyQuery};
+use tidemark_core::survey::{DirectorySurvey, Survey, SurveyQuery};
 use tidemark_core::telemetry::text::shell_word;
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::backend::engine_survey;
@@ -129,7 +129,7 @@ impl PageLoader<'_> {
                 }
                 None => {
                     let survey = self.survey_of_engine().await?;
-                    let volume = [pages::disks::volume_of_engine(&survey)];
+                    let volume = [DirectorySurvey::of_engine(&survey)];
                     let (mut problems, full) = (survey.all_problems(), survey.full_volume());
                     problems.retain(|problem| Some(problem.as_str()) != full);
                     pages::disks::page(&volume, &problems, full, address, &self.flags(None), true)

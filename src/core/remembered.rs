@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::contract::Acceptances;
-use crate::positions::{SkippedOffsets, UncommittedReader};
+use crate::positions::{Departure, SkippedOffsets, UncommittedReader};
 use crate::probation::Probation;
 use crate::seen_logs::SeenLogs;
 use crate::settings::{Overrides, shared};
@@ -70,9 +70,12 @@ pub struct Remembered {
     /// The readers without a commit: groups that were assigned the topic, and others that have blocked a change.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub uncommitted: Vec<UncommittedReader>,
-    /// The offsets that gone groups may have skipped when they came back within the last day.
+    /// The offsets that groups may have skipped within the last day.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub skipped: Vec<SkippedOffsets>,
+    /// The partitions that groups have left without a commit.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub departures: Vec<Departure>,
     /// With declared readers, where the logs ended at some moments, the earliest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub log_ends: Vec<LogEnds>,
@@ -111,6 +114,7 @@ impl Remembered {
             group_times: other.group_times,
             uncommitted: other.uncommitted,
             skipped: other.skipped,
+            departures: other.departures,
             ..self
         }
     }
@@ -139,6 +143,9 @@ impl Remembered {
             (one.kind, &one.name) == (other.kind, &other.name)
         });
         add_missing(&mut self.skipped, other.skipped, |one, other| {
+            (&one.group, one.partition) == (&other.group, other.partition)
+        });
+        add_missing(&mut self.departures, other.departures, |one, other| {
             (&one.group, one.partition) == (&other.group, other.partition)
         });
         self.partitions = self.partitions.into_iter().chain(other.partitions).min();

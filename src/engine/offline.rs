@@ -41,6 +41,7 @@ use crate::guard::logs::ProposedLogs;
 use crate::guard::transition::DeclaredTopic;
 use crate::guard::{declare, layers, planned, trim_spec};
 use crate::readers::consumers::RememberedConsumers;
+use crate::readers::owed::OwedRecords;
 use crate::refusal::Refusal;
 use crate::state::data_directory::DataDirectoryError;
 use crate::state::log_starts::DurableLogStarts;
@@ -95,6 +96,7 @@ pub struct AtRest {
     log_starts: DurableLogStarts,
     groups: Groups,
     consumers: RememberedConsumers,
+    owed: OwedRecords,
     clock: Arc<dyn Clock>,
     check_interval: Duration,
     _lock: Option<fs::File>,
@@ -156,6 +158,7 @@ impl AtRest {
             scratch: scratch.to_owned(),
             unreadable: unreadable::find(&store, records.values())?.0,
             consumers: RememberedConsumers::load(store.clone())?,
+            owed: OwedRecords::load(store.clone())?,
             store,
             records,
             log_starts,
@@ -260,6 +263,10 @@ impl AtRest {
                 .map(|report| report.log_start..report.log_end)
         };
         recall_expired(&mut readers, &desired.readers, log);
+        let skipped = self.owed.skipped(record.id).into_iter();
+        for one in skipped.filter(|one| one.counts(&[], &desired.readers, 0, now_ms)) {
+            one.rewind(&mut readers, &desired.readers);
+        }
         let with_gaps = |partition| Some(gaps.get(&partition)?.around(log(partition)?));
         let partitions = usize::try_from(record.partitions).unwrap_or(0);
         let consumers = self.consumers.on_topic(record.id);

@@ -6,6 +6,7 @@ use uuid::Uuid;
 
 use crate::guard::pending::PendingRecord;
 use crate::readers::consumers;
+use crate::readers::owed::{self, StoredOwed};
 use crate::readers::vanished::{self, VanishedReader};
 use crate::state::unreadable::{MARK_PREFIX, UnreadableRecords};
 use crate::topics::record::TopicRecord;
@@ -51,6 +52,15 @@ pub(crate) fn find<'a>(
             add(
                 topic,
                 &format!("consumers without a group: {error}"),
+                EventKind::RetentionBlocked,
+            );
+            marks.remove(Table::Engine, key);
+        } else if let Some(topic) = topic_after(owed::KEY_PREFIX)
+            && let Err(error) = serde_json::from_slice::<StoredOwed>(&value)
+        {
+            add(
+                topic,
+                &format!("skipped records: {error}"),
                 EventKind::RetentionBlocked,
             );
             marks.remove(Table::Engine, key);

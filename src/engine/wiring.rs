@@ -31,6 +31,8 @@ use crate::observe::observer::Observer;
 use crate::observe::scrape::{Scrape, ScrapeCollector};
 use crate::readers::TopicReaders;
 use crate::readers::consumers::RememberedConsumers;
+use crate::readers::owed::OwedRecords;
+use crate::readers::unreported::UnreportedLosses;
 use crate::readers::vanished::VanishedReaders;
 use crate::readers::watch::ReaderWatch;
 use crate::resources::Resources;
@@ -113,6 +115,7 @@ struct Wiring<'a> {
     commit_lock: Arc<CommitLock>,
     groups: Arc<Groups>,
     consumers: Arc<RememberedConsumers>,
+    owed: Arc<OwedRecords>,
     listeners: Arc<Listeners>,
     catalog: Arc<Catalog>,
     state_check: Arc<StateCheck>,
@@ -169,6 +172,7 @@ impl<'a> Wiring<'a> {
             producer_ids: Arc::new(producer_ids),
             groups: Arc::new(groups),
             consumers: Arc::new(RememberedConsumers::load(store.clone())?),
+            owed: Arc::new(OwedRecords::load(store.clone())?),
             state_check: Arc::new(state_check),
             catalog: Arc::default(),
             control,
@@ -190,12 +194,12 @@ impl<'a> Wiring<'a> {
         let runner = Arc::new(PendingRunner {
             guard: Arc::clone(&guard),
         });
-        let passes = Arc::new(self.passes(&watch, &runner));
+        let passes = Arc::new(self.passes(&watch, &runner)?);
         let cleaner = Arc::new(self.cleaner(&topics));
         let reports = Arc::new(self.reader_reports());
         let observer = Arc::new(self.observer(&passes, &cleaner, &reports));
         Ok(Engine {
-            transactions: self.transactions()?,
+            transactions: Arc::clone(&passes.transactions),
             control_backend: Arc::new(self.control_backend(&guard, &passes, &observer)),
             scrape: Arc::new(Scrape {
                 observer: Arc::clone(&observer),
@@ -282,6 +286,7 @@ impl<'a> Wiring<'a> {
             clock_guard: Arc::clone(&self.clock_guard),
             clock: Arc::clone(&self.config.clock),
             consumers: Arc::clone(&self.consumers),
+            owed: Arc::clone(&self.owed),
             commit_moves: Arc::clone(&self.listeners.commit_moves),
         }
     }
@@ -357,8 +362,14 @@ impl<'a> Wiring<'a> {
         }
     }
 
-    fn passes(&self, watch: &Arc<ReaderWatch>, runner: &Arc<PendingRunner>) -> RetentionPasses {
-        RetentionPasses {
+    fn passes(
+        &self,
+        watch: &Arc<ReaderWatch>,
+        runner: &Arc<PendingRunner>,
+    ) -> Result<RetentionPasses, EngineError> {
+        Ok(RetentionPasses {
+            unreported: UnreportedLosses::load(self.store.clone())?,
+            transactions: self.transactions()?,
             vanished: Arc::clone(&runner.guard.vanished),
             config: Arc::clone(&self.config),
             catalog: Arc::clone(&self.catalog),
@@ -395,7 +406,7 @@ impl<'a> Wiring<'a> {
                 topics: AgedTopics::default(),
             },
             state: PassState::default(),
-        }
+        })
     }
 
     fn cleaner(&self, topics: &Arc<TopicRegistry>) -> Cleaner {

@@ -304,7 +304,8 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         let mut policy = desired.readers.clone();
         policy.is_unwatched = !self.will_be_watched(topic, known, desired);
         policy.history.awaits_reader |= known.record.awaits_reader(&desired.config);
-        let acceptances = &known.record.remembered.acceptances;
+        let mut acceptances = known.record.remembered.acceptances.clone();
+        acceptances.add_spent(self.state.published.spent_acceptances(topic));
         let probation = self.known_probation(topic, known.record);
         let policy = policy.with_history(ChangeHistory {
             accepts_loss: acceptances.unspent(desired.accept_loss.as_deref()).is_some(),

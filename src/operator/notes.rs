@@ -31,14 +31,24 @@ pub(crate) fn appended(
     notes.map(|note| format!("{BEFORE_NOTE}{note}")).collect()
 }
 
-/// The note on how to accept the loss by which the declared settings are blocked; empty if that would not help.
+/// The notes on how to accept the loss by which the declared settings are blocked; empty if that would not help.
 pub(crate) fn of_acceptance(topic: &Topic, found: &ObservedTopic, desired: &DesiredTopic) -> String {
     let pending = found.pending.as_ref();
     let edit = pending.filter(|pending| is_pending(desired, found) && !pending.origin().is_repair());
-    let step = edit.and_then(|edit| {
-        AcceptedLoss::of_declared(desired).step_for(topic, &found.acceptances.spent, &edit.verdict)
-    });
-    step.map_or_else(String::new, |step| format!("{BEFORE_NOTE}{step}"))
+    edit.map_or_default(|edit| of_blocked(&AcceptedLoss::of_declared(desired), topic, found, &edit.verdict))
+}
+
+/// The same of a change with this verdict.
+fn of_blocked(acceptance: &AcceptedLoss, topic: &Topic, found: &ObservedTopic, verdict: &Verdict) -> String {
+    let spent = &found.acceptances.spent;
+    let misfit = acceptance
+        .misfit_on(topic, spent, verdict)
+        .map(|one| one.to_string());
+    let step = acceptance
+        .step_for(topic, spent, verdict)
+        .map(|one| one.to_string());
+    let notes = misfit.into_iter().chain(step);
+    notes.map(|note| format!("{BEFORE_NOTE}{note}")).collect()
 }
 
 /// What the rules have to say about the trim of a topic, for as long as that is declared.

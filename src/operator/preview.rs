@@ -41,7 +41,7 @@ pub async fn verdict(storage: &impl Storage, change: ManifestChange<'_>) -> Resu
             let name = topic.topic_name();
             let mut verdict = storage.plan(name, &requested(topic, desired)).await?;
             // The verdict holds without the offer, so an observation that fails does not take it away.
-            if AcceptedLoss::can_lift(&verdict)
+            if (AcceptedLoss::can_lift(&verdict) || verdict.verdict == Outcome::Clamped)
                 && let Ok(Some(found)) = storage.observe(name).await
                 && !continues_repair(desired, &found)
             {

@@ -79,7 +79,7 @@ impl Start {
         self.named(&inner.name).arg(inner.program).args(inner.args)
     }
 
-    fn command(&self) -> Command {
+    pub fn command(&self) -> Command {
         let mut command = Command::new(&self.program);
         command.args(&self.args).process_group(0);
         let die_with_parent = || Ok(set_parent_process_death_signal(Some(Signal::KILL))?);

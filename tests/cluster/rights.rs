@@ -232,9 +232,7 @@ async fn to_manage(admin: &str, orders: &Orders, client: KafkaClient) {
     .await;
     // The missing permission shows before there is anything to delete.
     let trimmed = DesiredTopic {
-        trim: Some(TrimPolicy {
-            older_than_ms: 72 * HOUR,
-        }),
+        trim: Some(TrimPolicy::older_than(72 * HOUR)),
         ..widened.clone()
     };
     let trim = async |is_denied: bool| {

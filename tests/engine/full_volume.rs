@@ -154,9 +154,13 @@ mod needs_root {
 
         /// Ten records of 50 kB.
         fn produce(&self, topic: &str, partition: i32) -> Result<i64, ClientError> {
+            self.produce_aged(topic, partition, 0)
+        }
+
+        fn produce_aged(&self, topic: &str, partition: i32, age_ms: i64) -> Result<i64, ClientError> {
             let record = ClientRecord {
                 key: Some("key".into()),
-                ..ClientRecord::new(SystemClock::new().wall_ms(), vec![b'v'; 50_000])
+                ..ClientRecord::new(SystemClock::new().wall_ms() - age_ms, vec![b'v'; 50_000])
             };
             let records = vec![record; 10];
             self.runtime.block_on(async {
@@ -233,7 +237,7 @@ mod needs_root {
         site.commit("t", 40);
         let read = site.ask("topics");
         assert!(
-            read.contains("set `spec.trim.olderThan=0s` in the Topic"),
+            read.contains("set `spec.trim.olderThan=0s` and `spec.trim.readFor=10s` in the Topic"),
             "{read}"
         );
         assert!(read.contains("it empties 3 partitions"), "{read}");
@@ -245,7 +249,7 @@ mod needs_root {
         ] {
             assert!(page.contains(part), "{part}: {page}");
         }
-        let trimmed = format!("{limit}, trim: {{olderThan: 0s}}, readers: {{headroom: 1s}}");
+        let trimmed = format!("{limit}, trim: {{olderThan: 0s, readFor: 10s}}");
         let plan = tidemark(["plan", "-f"]).arg(site.draft("t", &trimmed));
         ends_with(&plan.args(["--control", site.run.control()]), 0, "trim").unwrap();
         site.declare("t", &trimmed);
@@ -260,6 +264,52 @@ mod needs_root {
     #[ignore = "needs root, to mount a small volume"]
     fn trim_frees_a_full_tmpfs() {
         a_reader_catches_up_and_trim_frees_the_volume(Site::start(on_tmpfs));
+    }
+
+    #[test]
+    #[ignore = "needs root, to mount a small volume"]
+    fn the_last_resort_frees_a_volume_that_a_stopped_group_holds_and_costs_what_it_offers() {
+        let site = Site::start(on_tmpfs);
+        let limits = |retention| format!("config: {{retention.ms: {retention}, segment.bytes: 1Mi}}");
+        site.declare("t", &limits("30d"));
+        site.condition("t", "Ready", "Applied", "");
+        for partition in (0..PARTITIONS).flat_map(|partition| [partition; 8]) {
+            site.produce_aged("t", partition, 2 * 24 * 3_600_000).unwrap();
+        }
+        site.commit("t", 0);
+        site.fill("t");
+        let shown = site
+            .ask("topics")
+            .split_whitespace()
+            .collect::<Vec<_>>()
+            .join(" ");
+        let offer =
+            "group billing would lose up to 240 records, or all 360 unread ones if it skips to the end";
+        assert!(
+            shown.contains(offer) && shown.contains("set `retention.ms=1d`"),
+            "{shown}"
+        );
+
+        let (_, rest) = shown.split_once("add the annotation `").unwrap();
+        let annotation = rest.split('`').next().unwrap();
+        let draft = site.draft("t", &limits("1d"));
+        let manifest = std::fs::read_to_string(&draft).unwrap();
+        let manifest = manifest.replace(
+            "{name: t}",
+            &format!("{{name: t, annotations: {{{annotation}}}}}"),
+        );
+        std::fs::write(&draft, manifest).unwrap();
+        std::fs::rename(draft, site.home.join("topics/t.yaml")).unwrap();
+        assert_eq!(eventually("a write", TIMEOUT, || site.produce("t", 0)), 120);
+        site.declare("t", &limits("30d"));
+        site.condition("t", "Ready", "Applied", "");
+        let topic = site.run.get("/v1/topics/t");
+        let starts = topic["partitions"].as_array().unwrap().iter();
+        assert_eq!(
+            Vec::from_iter(starts.map(|one| one["logStart"].as_i64().unwrap())),
+            [80; 3]
+        );
+        assert!(site.ask("topics").contains("--to-earliest"));
     }
 
     /// XFS cannot even create the empty files of the next segment.

@@ -51,6 +51,7 @@ mod needless_blocks;
 mod new_losses;
 mod open_transaction;
 mod other_users;
+mod owed;
 mod paused;
 mod pending_changes;
 mod power_loss;

@@ -1,10 +1,15 @@
 //! `tidemark_new_loss` shows a loss until it has been scraped for a quarter of an hour, whatever restarts.
 use tidemark_core::contract::EventKind;
 use tidemark_core::storage::Storage as _;
+use tidemark_protocol::client::{Client, ClientRecord};
 use tidemark_testkit::member::Member;
 
 use crate::doors::delete_topic;
 use crate::scene::{DAY, Desired, HOUR, MINUTE, Scene};
+use crate::slow_disk::create;
+use crate::support::temp::TempDir;
+use crate::support::tidemark::{Tidemark, request};
+use crate::support::wait::TIMEOUT;
 use crate::trim::vanished::history;
 
 const BILLING: &str = r#"tidemark_new_loss{topic="t",reader="billing",cause="lost"} 1"#;
@@ -87,4 +92,36 @@ async fn a_guarded_topic_that_a_client_deletes_is_a_new_loss_after_a_restart() {
         new_losses(&scene.metrics().await),
         [r#"tidemark_new_loss{topic="t",reader="",cause="topic_deleted"} 1"#]
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_loss_is_reported_at_the_start_after_a_kill_between_the_deletion_and_its_report() {
+    for (position, expected) in [(1, vec![BILLING]), (3, Vec::new())] {
+        let home = TempDir::new("unreported");
+        let mut engine = Tidemark::engine(home.path(), &["--check-interval", "1h"]);
+        create(&engine, "t", 1, &[("retention.ms", "3600000")]).await;
+        let mut client = Client::connect(engine.bootstrap(), "tests").await.unwrap();
+        client
+            .produce("t", 0, &vec![ClientRecord::new(DAY, "old"); 3])
+            .await
+            .unwrap();
+        client.commit("billing", "t", 0, position).await.unwrap();
+        assert_eq!(
+            engine
+                .http("POST", "/v1/failpoints/retention::deleted/1", None)
+                .status,
+            204
+        );
+        request(engine.control(), "POST", "/v1/retention/pass", None, None).unwrap_err();
+        engine.process().wait(TIMEOUT);
+        for _ in 0..2 {
+            engine.kill();
+            engine.start_again();
+            assert_eq!(
+                engine.http("POST", "/v1/retention/pass", None).json(200)["recordsDeleted"],
+                0
+            );
+            assert_eq!(new_losses(&engine.http("GET", "/metrics", None).body), expected);
+        }
+    }
 }

@@ -233,9 +233,7 @@ async fn no_history_with_a_lost_or_older_store_costs_a_reader_a_record() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_topic_with_an_unreadable_record_deletes_nothing_until_the_state_is_confirmed() {
     let trimming = |desired: Desired| {
-        let trim = TrimPolicy {
-            older_than_ms: DAY / 2,
-        };
+        let trim = TrimPolicy::older_than(DAY / 2);
         desired
             .readers(|readers| readers.headroom_ms = Some(0))
             .change(|topic| topic.trim = Some(trim))

@@ -170,6 +170,23 @@ fn a_change_that_would_be_blocked_is_reported_when_it_is_applied() {
     assert_eq!(warnings(&applied)[0], dry[0]);
     ready(&scene.kube, "orders", "False/SlowReader");
 
+    // An edit of the annotation alone gets an answer too.
+    for (value, words) in [
+        ("true", "does not fit: it lacks"),
+        (
+            dry.last().unwrap().split('"').nth(1).unwrap(),
+            "the annotation tidemark.dev/accept-loss accepts",
+        ),
+    ] {
+        let annotation = format!("tidemark.dev/accept-loss={value}");
+        let annotate = ["annotate", "--dry-run=server", "topic", "orders", &annotation];
+        let reported = warned_in_time(|| kubectl(&scene.kube, annotate).output()).join("\n");
+        assert!(
+            reported.contains(words) && reported.contains("billing"),
+            "{reported}"
+        );
+    }
+
     // A deletion of data that is not read is one too.
     let delete = ["delete", "topic", "doomed", "--dry-run=server"];
     let reported = warned_in_time(|| kubectl(&scene.kube, delete).output());

@@ -1,6 +1,9 @@
 //! A broker's disk fills up beside an operator, and its page is followed with the commands that are printed.
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::{BufRead as _, BufReader};
+use std::process::{Child, Stdio};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
@@ -14,9 +17,9 @@ use tidemark_protocol::admin::NewTopic;
 use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::runtime::Runtime;
 
-use crate::running::{NAMESPACE, Operator, TIMEOUT, apply, event, events, install, manifest, ready};
+use crate::running::{NAMESPACE, Operator, TIMEOUT, apply, event, events, install, manifest, ready, topic};
 use crate::support::documentation::steps;
-use crate::support::kafka::{Kafka, NODE_ID};
+use crate::support::kafka::{Kafka, NODE_ID, tool_on};
 use crate::support::kube::KubeApi;
 use crate::support::peers;
 use crate::support::ports::free_port;
@@ -39,6 +42,8 @@ const TOPICS: [(&str, i64, usize, i64); 6] = [
     ("ledger", 5 * DAY_MS, 8_000, 1_000),
 ];
 const ARCHIVED: i64 = 300;
+/// Where `shipping` stands on `orders`.
+const SHIPPED: i64 = 300;
 
 struct Site {
     runtime: Runtime,
@@ -153,6 +158,43 @@ impl Site {
     }
 }
 
+/// Kafka's console consumer with its defaults, as the group `shipping`. It stands still until its output is read.
+struct SlowConsumer(Child);
+
+impl SlowConsumer {
+    fn start(site: &Site) -> Self {
+        site.commit("shipping", "orders", SHIPPED);
+        let start = tool_on(
+            site.kafka.bootstrap(),
+            "org.apache.kafka.tools.consumer.ConsoleConsumer",
+        );
+        let mut command = start.args(["--topic", "orders", "--group", "shipping"]).command();
+        Self(command.stdout(Stdio::piped()).spawn().unwrap())
+    }
+
+    /// Lets it go on. The count is that of the records that it has got.
+    fn resume(&mut self) -> Arc<AtomicI64> {
+        let (output, got) = (
+            BufReader::new(self.0.stdout.take().unwrap()),
+            Arc::<AtomicI64>::default(),
+        );
+        let count = Arc::clone(&got);
+        std::thread::spawn(move || {
+            output
+                .lines()
+                .map_while(Result::ok)
+                .for_each(|_| _ = count.fetch_add(1, Ordering::Relaxed))
+        });
+        got
+    }
+}
+
+impl Drop for SlowConsumer {
+    fn drop(&mut self) {
+        let _ended = self.0.kill().and_then(|()| self.0.wait());
+    }
+}
+
 fn spec(fields: &str) -> String {
     format!("{{clusterRef: {{name: prod}}, {fields}}}")
 }
@@ -239,6 +281,8 @@ fn follow_the_page(site: &Site, control: &str) {
         step.replace("shop", NAMESPACE)
     });
     event(kube, "payments", "ReaderVanished");
+    let mut shipping = SlowConsumer::start(site);
+    let specs = || ["orders", "payments", "ledger"].map(|name| topic(kube, name)["spec"].clone());
     let printed = eventually("the expired group to be published", TIMEOUT, || {
         site.try_run(&look, 0, "group archive would lose up to 400 records")
     });
@@ -247,6 +291,9 @@ fn follow_the_page(site: &Site, control: &str) {
     assert!(lossless.contains(&&*trim) && lossless.contains(&&*edit) && lossy.contains(&&*accept));
     assert_eq!((lossless.len(), lossy.len()), (3, 3));
     assert!(printed.contains("group billing would lose up to 200 records"));
+    assert!(printed.contains(
+        "group shipping would lose up to 400 records, or all 700 unread ones if it skips to the end"
+    ));
     assert!(
         lossless
             .iter()
@@ -280,7 +327,7 @@ fn follow_the_page(site: &Site, control: &str) {
     let by_loss = &topics.find(|topic| topic["name"] == "orders").unwrap()["lossyStep"]["freesBytes"];
     let [promised, by_loss] =
         [&directory["estimatedSavingBytes"], by_loss].map(|bytes| bytes.as_i64().unwrap());
-    assert!(promised > 8 << 20 && by_loss > 1 << 20, "{directory:#}");
+    assert!(promised > 6 << 20 && by_loss > 1 << 20, "{directory:#}");
     let free_before = site.free_bytes();
     let has_freed = |bytes: i64| {
         // Commits and published rules take a little meanwhile.
@@ -290,6 +337,7 @@ fn follow_the_page(site: &Site, control: &str) {
     };
 
     a_trim_that_waits_is_the_cause(site, &look, control);
+    let before = specs();
     for command in &lossless {
         match command.starts_with("kubectl") {
             true => site.run(command, 0, "patched"),
@@ -298,7 +346,7 @@ fn follow_the_page(site: &Site, control: &str) {
     }
     has_freed(promised);
     let log_starts = || TOPICS.map(|(topic, ..)| site.log_start(topic));
-    assert_eq!(log_starts(), [700, 700, 0, 500, ARCHIVED, 0]);
+    assert_eq!(log_starts(), [700, 700, 0, SHIPPED, ARCHIVED, 0]);
     ready(kube, "orders", "False/SlowReader");
 
     // The losses that are not taken would pass too.
@@ -313,15 +361,42 @@ fn follow_the_page(site: &Site, control: &str) {
     has_freed(promised + by_loss);
     assert_eq!(site.retention_ms("orders"), 3 * DAY_MS);
 
-    site.run(&restore, 0, "patched");
-    ready(kube, "orders", "True/Applied");
-    assert_eq!(site.retention_ms("orders"), 30 * DAY_MS);
+    let got = shipping.resume();
+    let findings = format!("tidemark topics --kafka {} orders", site.kafka.bootstrap());
+    eventually("the skip to be found", TIMEOUT, || {
+        site.try_run(&findings, 0, "group shipping may have skipped")
+    });
+    let missed = 1_000 - SHIPPED - got.load(Ordering::Relaxed);
+    assert!((401..=700).contains(&missed), "{missed}");
+
+    let taken = lossless
+        .iter()
+        .copied()
+        .filter(|command| command.starts_with("kubectl"))
+        .chain([&*accept]);
+    let undos = Vec::from_iter(taken.map(|command| {
+        let (_, below) = printed.split_once(command).unwrap();
+        below
+            .lines()
+            .nth(1)
+            .unwrap()
+            .trim()
+            .strip_prefix("undo: ")
+            .unwrap()
+    }));
+    // Its Topic declares the lowering that is blocked.
+    assert_eq!(undos.last(), Some(&&*restore.replace("30d", "1h")));
+    for undo in undos.iter().rev() {
+        site.run(undo, 0, "patched");
+    }
+    assert_eq!(specs(), before);
+    ready(kube, "orders", "False/SlowReader");
     let [clicks, views, logs, orders, payments, ledger] = log_starts();
     assert_eq!(
         [clicks, views, logs, payments, ledger],
         [700, 700, 0, ARCHIVED, 0]
     );
-    assert!((501..=700).contains(&orders), "{orders}");
+    assert!((SHIPPED + 1..=700).contains(&orders), "{orders}");
     for topic in ["orders", "payments", "ledger"] {
         let reasons = events(kube, topic);
         let is_foreign = |reason: &String| reason.contains("Drift") || reason == "LoweredBehindReader";

@@ -25,9 +25,9 @@ fn has_all_readers(simulation: &Simulation) -> bool {
 fn desired(spec: Spec) -> DesiredTopic {
     DesiredTopic {
         config: spec.config(),
-        trim: spec.older_than_days.map(|days| TrimPolicy {
-            older_than_ms: days * DAY_MS,
-        }),
+        trim: spec
+            .older_than_days
+            .map(|days| TrimPolicy::older_than(days * DAY_MS)),
         ..DesiredTopic::default()
     }
 }

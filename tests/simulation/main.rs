@@ -34,6 +34,7 @@ mod once;
 mod outages;
 mod outdated_reads;
 mod outside;
+mod owed;
 mod power_loss;
 mod probation;
 mod probation_on_engine;

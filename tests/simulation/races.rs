@@ -42,7 +42,7 @@ fn the_last_commit_of_a_group_is_stored_before_it_expires() {
         simulation.start();
         simulation.wait(30).await;
         simulation.world().purge(0, 6);
-        commit(simulation, "audit", 10);
+        commit(simulation, "audit", 9);
         simulation.wait(40).await;
         assert_eq!([0, 1].map(|partition| simulation.log_start(partition)), [8, 8]);
     });
@@ -100,7 +100,7 @@ fn the_deletion_of_a_topic_that_was_let_go_is_not_reported() {
 fn a_trim_just_after_a_purge_is_not_late() {
     play(TRIMMED, async |simulation| {
         simulation.wait(8).await;
-        simulation.world().purge(0, 5);
+        simulation.world().purge(0, 10);
         simulation.world().produce(0, 5, 20);
         simulation.world().catch_up("billing", ORDERS);
         simulation.wait(30).await;

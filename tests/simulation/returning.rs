@@ -107,7 +107,7 @@ fn skips(simulation: &Simulation) -> Vec<String> {
     events
 }
 
-async fn surveyed(simulation: &Simulation) -> TopicSurvey {
+pub async fn surveyed(simulation: &Simulation) -> TopicSurvey {
     let query = SurveyQuery {
         advice: true,
         ..SurveyQuery::default()

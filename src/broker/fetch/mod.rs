@@ -306,6 +306,7 @@ fn report<S: Broker>(broker: &S, call: &Call, targets: &[FetchTarget]) {
                 topic_id: target.topic.as_ref()?.id,
                 partition: target.partition()?.index(),
                 offset: target.position.fetch_offset,
+                log_start: target.partition()?.log().map_or(0, |log| log.log_start()),
             })
         })
         .collect();

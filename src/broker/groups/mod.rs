@@ -31,6 +31,7 @@ mod position_writer;
 pub mod record;
 pub mod removed_commits;
 mod runtime;
+pub mod skips;
 mod standalone;
 pub mod step;
 pub mod subscribers;
@@ -314,6 +315,11 @@ impl Groups {
     /// The topics that a client has begun to fetch since the last call, with a group or without one.
     pub fn take_begun_topics(&self) -> BTreeSet<Uuid> {
         self.standalone.take_begun()
+    }
+
+    /// What groups have skipped since the last call.
+    pub fn take_skips(&self) -> Vec<skips::GroupSkip> {
+        self.standalone.skips.take()
     }
 
     /// The names of the clients that have fetched a topic for a group in the last ten minutes.

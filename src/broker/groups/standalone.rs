@@ -25,6 +25,7 @@ use crate::groups::fetcher_memory::ALL_TOPICS;
 use crate::groups::fetchers::{self, Fetcher, Fetchers, MemberKey};
 use crate::groups::ports::LogEnds;
 use crate::groups::runtime::CoordinatorRuntime;
+use crate::groups::skips::{GroupSkip, SkipFinder};
 use crate::groups::subscribers::FetchedByGroups;
 
 /// How often consumers that stopped fetching are removed, and positions are written.
@@ -151,6 +152,7 @@ pub(super) struct StandaloneConsumers {
     runtime: Arc<CoordinatorRuntime>,
     store: Store,
     fetchers: Fetchers,
+    pub skips: SkipFinder,
     /// Apart from the coordinator's topics, so that a fetch does not wait for its lock.
     topic_names: RwLock<HashMap<Uuid, Arc<str>>>,
     stored: Mutex<StoredEntries>,
@@ -186,6 +188,7 @@ impl StandaloneConsumers {
             runtime,
             store,
             fetchers,
+            skips: SkipFinder::default(),
             topic_names: RwLock::new(topic_names),
             stored: Mutex::new(stored),
             changed: Notify::new(),
@@ -213,6 +216,9 @@ impl StandaloneConsumers {
     }
 
     pub fn fetched(&self, client: &ClientIdentity, positions: &[FetchPosition]) {
+        for (position, refused) in self.skips.fetched(client.connection, positions) {
+            self.note_skip(client, position, refused);
+        }
         let Some((name, moved)) = self.fetchers.fetched(client, positions, self.runtime.now()) else {
             return;
         };
@@ -226,6 +232,7 @@ impl StandaloneConsumers {
             topic_id,
             partition,
             offset,
+            ..
         } in moved
         {
             if let Some(topic) = self.topic_name(topic_id) {
@@ -235,7 +242,33 @@ impl StandaloneConsumers {
         }
     }
 
+    /// A fetch does not name its group. That is one whose commit is deleted, and that has a member at this client or had
+    /// committed the offset that was `refused`.
+    fn note_skip(&self, client: &ClientIdentity, fetch: FetchPosition, refused: i64) {
+        let Some(topic) = self.topic_name(fetch.topic_id) else {
+            return;
+        };
+        let coordinator = self.runtime.coordinator();
+        let members = coordinator.members_at(&topic, &client.id, &client.host, &client.principal);
+        let groups = coordinator.readers_of(&topic);
+        drop(coordinator);
+        let skipping = groups.into_iter().filter(|group| {
+            group.committed.get(&fetch.partition).is_some_and(|commit| {
+                let is_at_client = || members.iter().any(|(id, _)| *id == group.group);
+                commit.offset < fetch.log_start
+                    && (is_at_client() || (!group.is_live() && commit.offset == refused))
+            })
+        });
+        self.skips.add(Vec::from_iter(skipping.map(|group| GroupSkip {
+            group: group.group,
+            topic_id: fetch.topic_id,
+            partition: fetch.partition,
+            offsets: fetch.log_start..fetch.offset,
+        })));
+    }
+
     pub(crate) fn disconnected(&self, client: &ClientIdentity) {
+        self.skips.disconnected(client.connection);
         self.fetchers.disconnected(client);
     }
 

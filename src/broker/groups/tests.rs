@@ -424,6 +424,7 @@ async fn the_guard_is_notified_of_what_moves_and_what_changes() {
         topic_id: ORDERS,
         partition: 2,
         offset: 40,
+        log_start: 0,
     };
     node.positions.fetched(&client("kcat", 5), &[position]);
     assert_eq!(heard(), ["Fetcher kcat@192.0.2.1 at 40 of orders-2"]);
@@ -538,6 +539,7 @@ async fn a_position_beyond_the_log_end_is_unknown_until_the_next_commit() {
         topic_id: ORDERS,
         partition: 0,
         offset,
+        log_start: 0,
     };
     node.positions.fetched(&client("kcat", 7), &[position(150)]);
     let node = node.restart().await;

@@ -2,6 +2,7 @@
 use std::sync::Arc;
 
 use anyhow::{anyhow, ensure};
+use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::clock::SystemClock;
 use tidemark_kafka::manage::once::{ChangeEnd, OnceManager, RetriedRollbacks, TrimEnd};
 use tidemark_kafka::{Successor, assumptions};
@@ -11,25 +12,33 @@ use tidemark_operator::resource::target::Target;
 use tokio_util::sync::CancellationToken;
 
 use super::managed::refuse_if_managed;
+use super::rules::unrecorded;
 use super::{Applier, Asking, Candidate};
 use crate::flags::backend::KafkaAddress;
 use crate::flags::kafka::with_progress;
-use crate::output::Tip;
+use crate::output::{Tip, note};
 use crate::plan::{ClusterPlanner, listed_topics};
 
 pub(super) struct ClusterApplier<'a> {
     manager: OnceManager<KafkaClient>,
     bootstrap: &'a str,
     assumes_apache_kafka: bool,
+    /// Whether no change is made whose acceptance cannot be recorded as spent.
+    is_strict: bool,
 }
 
 impl<'a> ClusterApplier<'a> {
-    pub fn new(address: KafkaAddress<'a>, assumes_apache_kafka: bool) -> anyhow::Result<Self> {
+    pub fn new(
+        address: KafkaAddress<'a>,
+        assumes_apache_kafka: bool,
+        is_strict: bool,
+    ) -> anyhow::Result<Self> {
         let clock = Arc::new(SystemClock::new());
         Ok(Self {
             manager: OnceManager::new(address.client()?, clock, assumes_apache_kafka),
             bootstrap: address.bootstrap,
             assumes_apache_kafka,
+            is_strict,
         })
     }
 }
@@ -84,6 +93,17 @@ impl Applier for ClusterApplier<'_> {
     }
 
     async fn change(&self, one: &Candidate) -> ChangeEnd {
+        // First, so that no end of this process leaves an acceptance that has cost records for the next one to use.
+        if let Some(acceptance) = one.acceptance().filter(|_| one.may_delete())
+            && let Err(error) = self.manager.spend(&[acceptance]).await
+        {
+            let why = unrecorded(&error);
+            if self.is_strict {
+                let why = format!("--strict: {why}");
+                return ChangeEnd::Failed(StorageError::refused_for(error.not_applied().reason, why));
+            }
+            note(&format!("{}: {why}", one.topic()));
+        }
         self.manager.change(one.change()).await
     }
 

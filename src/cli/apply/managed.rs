@@ -84,7 +84,7 @@ fn edit(manager: &TopicEntry, changes: &[SettingChange], trim_ms: Option<i64>) -
     let mut settings = settings.chain(trim_ms.map(|ms| format!("trim.olderThan={}", show_duration_ms(ms))));
     let first = topic.edit(&settings.next().unwrap_or_default());
     let edit = settings.fold(first, |edit, setting| edit.and(&setting));
-    let NextStep { words, command } = edit.next_step("".into());
+    let NextStep { words, command, .. } = edit.next_step("".into());
     match command {
         Some(command) => format!("{words}: `{command}`"),
         None => words,

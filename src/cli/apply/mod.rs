@@ -13,6 +13,7 @@ use tidemark_core::keys::effects::{effect, keeps_as_long};
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text::plural;
 use tidemark_kafka::manage::once::{ChangeEnd, OnceManager, OneChange, RetriedRollbacks, TrimEnd};
+use tidemark_kafka::register::SpentAcceptance;
 use tidemark_kafka_client::KafkaClient;
 use tidemark_operator::resource::target::Target;
 use tokio_util::sync::CancellationToken;
@@ -94,7 +95,7 @@ pub struct ApplyCommand {
     /// List every change, with its partitions and details
     #[arg(short, long)]
     verbose: bool,
-    /// Apply nothing if a setting or the published rules were not checked
+    /// Fail if a setting or the published rules were not checked, or an accepted loss cannot be recorded
     #[arg(long)]
     strict: bool,
     #[command(flatten)]
@@ -198,6 +199,16 @@ impl Candidate {
         }
     }
 
+    /// The acceptance of a loss that its manifest has for these settings.
+    fn acceptance(&self) -> Option<SpentAcceptance> {
+        let desired = &self.plan.desired;
+        Some(SpentAcceptance {
+            topic: self.topic().to_owned(),
+            owner: desired.owner.clone()?,
+            text: desired.accept_loss.clone()?,
+        })
+    }
+
     /// The verdict of its plan.
     fn verdict(&self) -> &Verdict {
         &self.plan.planned.verdict
@@ -285,7 +296,7 @@ impl ApplyCommand {
         runtime()?.block_on(async {
             match backend {
                 Backend::Kafka(address) => {
-                    let applier = ClusterApplier::new(address, self.assume_apache_kafka)?;
+                    let applier = ClusterApplier::new(address, self.assume_apache_kafka, self.strict)?;
                     Box::pin(self.apply(&applier, &asking)).await
                 }
                 Backend::Engine(address) => {
@@ -359,7 +370,7 @@ impl ApplyCommand {
                 "This command applies no part of a Topic whose plan fails: {topics}."
             ));
         }
-        let mut rules = AppliedRules::new(applier.publisher(), asking.manifests.as_ref());
+        let mut rules = AppliedRules::new(applier.publisher(), asking.manifests.as_ref(), &due);
         rules.leave_out(due.iter().filter(|one| one.is_blocked()).map(Candidate::topic));
         due.retain(|one| !one.is_blocked() && one.writes());
         if !hindered.is_empty() {

@@ -1,13 +1,16 @@
-//! Publishes the rules of the manifests that `tidemark apply --kafka` has applied, so that they bind later commands.
+//! Publishes the rules and the spent acceptances of the manifests that `tidemark apply --kafka` has applied, so that they
+//! bind later commands.
 use std::collections::BTreeSet;
 
+use tidemark_core::contract::ACCEPT_LOSS_ANNOTATION;
 use tidemark_core::names::REGISTER_TOPIC;
+use tidemark_core::storage::StorageError;
 use tidemark_kafka::manage::once::{OnceManager, RegisterEdit};
-use tidemark_kafka::register::ManifestRules;
+use tidemark_kafka::register::{ManifestRules, SpentAcceptance};
 use tidemark_kafka_client::KafkaClient;
 
 use super::render::{Narrator, named};
-use super::{can_ask, confirm};
+use super::{Candidate, can_ask, confirm};
 use crate::output::note;
 use crate::plan::AppliedManifests;
 
@@ -17,18 +20,28 @@ const MAX_NOTES: usize = 10;
 pub(super) struct AppliedRules<'a> {
     publisher: Option<&'a OnceManager<KafkaClient>>,
     manifests: Vec<ManifestRules>,
+    /// Those whose settings delete nothing now. The others are recorded before their change.
+    acceptances: Vec<SpentAcceptance>,
 }
 
 impl<'a> AppliedRules<'a> {
     pub fn new(
         publisher: Option<&'a OnceManager<KafkaClient>>,
         manifests: Option<&AppliedManifests>,
+        planned: &[Candidate],
     ) -> Self {
         let manifests = publisher
             .and(manifests)
             .map(AppliedManifests::rules)
             .unwrap_or_default();
-        Self { publisher, manifests }
+        let harmless = planned
+            .iter()
+            .filter(|one| !(one.changes_settings() && one.may_delete()));
+        Self {
+            publisher,
+            manifests,
+            acceptances: harmless.filter_map(Candidate::acceptance).collect(),
+        }
     }
 
     /// The manifests of these topics are not applied.
@@ -36,6 +49,8 @@ impl<'a> AppliedRules<'a> {
         let topics = BTreeSet::from_iter(topics);
         self.manifests
             .retain(|manifest| !topics.contains(manifest.topic.as_str()));
+        self.acceptances
+            .retain(|one| !topics.contains(one.topic.as_str()));
     }
 
     /// Returns whether it has written anything. Rules that protect less need a consent. A failure is only a warning,
@@ -47,6 +62,13 @@ impl<'a> AppliedRules<'a> {
         let Some(publisher) = self.publisher.filter(|_| !self.manifests.is_empty()) else {
             return Ok(false);
         };
+        let acceptances = std::mem::take(&mut self.acceptances);
+        if !acceptances.is_empty()
+            && let Err(error) = publisher.spend(&acceptances).await
+        {
+            let topics = Vec::from_iter(acceptances.iter().map(|one| one.topic.as_str()));
+            note(&format!("{}: {}", named(&topics, false), unrecorded(&error)));
+        }
         let mut edit = publisher.edit_for(&self.manifests).await;
         if let Ok(weakened) = edit.as_ref().map(|edit| edit.weakened.clone())
             && !weakened.is_empty()
@@ -86,6 +108,14 @@ impl<'a> AppliedRules<'a> {
         }
         Ok(!edit.topics.is_empty())
     }
+}
+
+/// What it means that an acceptance cannot be recorded.
+pub(super) fn unrecorded(error: &StorageError) -> String {
+    format!(
+        "{ACCEPT_LOSS_ANNOTATION} cannot be recorded as spent in {REGISTER_TOPIC}, so remove it from the manifest after \
+         this change, or it accepts the next loss too: {error}"
+    )
 }
 
 fn report(edit: &RegisterEdit, narrator: &Narrator) {

@@ -76,8 +76,8 @@ pub struct EngineFlags {
     /// max.message.bytes; 1Mi to 256Mi
     #[arg(long, env = "TIDEMARK_MAX_EXPANDED_BATCH", default_value = "64Mi", value_name = "SIZE", value_parser = expanded_bytes)]
     max_expanded_batch: u64,
-    /// Delete as Kafka does: do not roll idle segments, pause retention after a clock jump, or keep
-    /// tombstones until they are read. Consumers still go on at expired offsets and deleted markers
+    /// Delete as Kafka does: do not roll idle segments, pause retention after a clock jump or at an open
+    /// transaction, or keep tombstones until they are read. Consumers still go on at expired offsets and deleted markers
     #[arg(long, env = "TIDEMARK_KAFKA_EXACT")]
     kafka_exact: bool,
     /// When records are flushed to disk: ack (before they are acknowledged or read), interval=DURATION, or

@@ -53,6 +53,7 @@ pub fn topic(
         partition_config,
         trim: state.trim.map(|trim| Trim {
             older_than: duration(trim.older_than_ms),
+            read_for: trim.read_for_ms.map(duration),
         }),
         max_age: state.max_age_ms.map(|ms| ConfigValue::Text(show_max_age(ms))),
         min_age: state.readers.min_age_ms.map(duration),

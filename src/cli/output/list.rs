@@ -55,6 +55,8 @@ pub(crate) fn whole_list(heading: &str, entries: &[Entry]) -> String {
             Some(columns) => next_step(step, columns),
             None => format!("{NEXT}{step}\n"),
         }));
+        let undo = entry.next_step.as_ref().and_then(|step| step.undo.as_ref());
+        text.extend(undo.map(|command| format!("    undo: {command}\n")));
         text.extend(entry.yaml.iter().map(|line| format!("  {line}\n")));
     }
     text
@@ -85,10 +87,10 @@ mod tests {
 
     #[test]
     fn a_next_step_wraps_around_its_commands() {
-        let step = NextStep {
-            words: "check the value".to_owned(),
-            command: Some("tidemark plan --topic orders --set retention.ms=7d".to_owned()),
-        };
+        let step = NextStep::with_command(
+            "check the value",
+            "tidemark plan --topic orders --set retention.ms=7d".to_owned(),
+        );
         assert_eq!(
             next_step(&step, 30),
             "    next: check the value:\n    tidemark plan --topic orders --set retention.ms=7d\n"

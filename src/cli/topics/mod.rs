@@ -5,7 +5,9 @@ use std::time::Duration;
 use anyhow::anyhow;
 use clap::{Args, ValueEnum};
 use tidemark_core::contract::PolicyRules;
-use tidemark_core::survey::{CommandLines, Survey, SurveyPage, SurveyProblem, SurveyQuery, TopicSurvey};
+use tidemark_core::survey::{
+    CommandLines, DirectorySurvey, Survey, SurveyPage, SurveyProblem, SurveyQuery, TopicSurvey,
+};
 use tidemark_core::telemetry::clock::millis;
 use tidemark_core::telemetry::text;
 use tidemark_kafka::survey::SurveyDepth;
@@ -22,7 +24,7 @@ use crate::flags::readers::IgnoredGroups;
 use crate::flags::readers::PublishedFlag;
 use crate::flags::rules::RulesFile;
 use crate::flags::shared::runtime;
-use crate::output::{note, show};
+use crate::output::{columns, note, show};
 use crate::surveying::{AdviceTerms, LastReadGroups, SurveySource, has_pattern, keep_matching};
 
 mod by_broker;
@@ -230,7 +232,15 @@ impl TopicsView {
         show(&match self.output {
             TopicsFormat::Table => {
                 let full = survey.full_volume().map(|_| lines);
-                table::text(&topics, &findings, full, survey.at_ms, self.sort, self.all)
+                let last_resort = full.map_or_default(|lines| {
+                    let volume = DirectorySurvey::of_engine(survey);
+                    steps::lossy(
+                        &Vec::from_iter(&volume.topics),
+                        lines,
+                        columns().unwrap_or(usize::MAX),
+                    )
+                });
+                table::text(&topics, &findings, full, survey.at_ms, self.sort, self.all) + &last_resort
             }
             TopicsFormat::Json => {
                 let report = TopicsReport::new(source, survey, &topics, &findings);

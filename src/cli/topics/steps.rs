@@ -15,15 +15,24 @@ use crate::output::wrapped;
 const MAX_READERS: usize = 10;
 /// The topics that a note names.
 const MAX_TOPICS: usize = 3;
+const SKIPPING: &str = "After a loss, a group with auto.offset.reset=latest, which is the default, skips to the end, and also \
+     misses what has arrived until then. To prevent that, stop it first. Before it starts again, reset its offsets with the \
+     command that `tidemark topics` then shows.";
 
 fn paragraph(lead: &str, words: &str, width: usize) -> String {
     format!("\n{}\n", wrapped(lead, &text::escaped(words), width))
 }
 
-/// What a step does, and below it the command, which stays in one piece.
+/// What a step does, and below it the command and its undo, which stay in one piece.
 fn entry(effect: &str, next: &NextStep, width: usize) -> String {
     match &next.command {
-        Some(command) => format!("{}  {command}\n", paragraph("  ", effect, width)),
+        Some(command) => {
+            let undo = next
+                .undo
+                .as_ref()
+                .map_or_default(|undo| format!("  undo: {undo}\n"));
+            format!("{}  {command}\n{undo}", paragraph("  ", effect, width))
+        }
         None => paragraph("  ", &format!("{effect} To do so, {}.", next.words), width),
     }
 }
@@ -45,18 +54,16 @@ pub(super) fn lossless(topics: &[&TopicOnDisk], lines: CommandLines<'_>, width: 
         );
         page.push_str(&entry(&effect, &shared.next_step(lines), width));
     }
-    let has_trim = |is_edit: bool| {
-        let mut steps = steps.iter();
-        steps.any(|one| one.step.trim_older_than_ms.is_some() && one.edited_in().is_some() == is_edit)
-    };
+    let has_trim = steps.iter().any(|one| one.step.trim_older_than_ms.is_some());
+    let has_edit = steps.iter().any(|one| one.edited_in().is_some());
     let is_unmanaged = steps.iter().any(|one| one.edited_in().is_none());
     let notes = [
         is_unmanaged.then(|| {
             "Not checked where no resource declares the topic: readers without commits, and expired groups.".to_owned()
         }),
         without_min_age(steps.iter().flat_map(|shared| shared.topics.iter().copied())),
-        has_trim(false).then(FreeingStep::short_margin),
-        has_trim(true).then(|| FreeingStep::DECLARED_TRIM.to_owned()),
+        has_trim.then(FreeingStep::short_margin),
+        has_edit.then(|| FreeingStep::STAYS_DECLARED.to_owned()),
     ];
     page.extend(notes.iter().flatten().map(|note| paragraph("", note, width)));
     page
@@ -64,7 +71,8 @@ pub(super) fn lossless(topics: &[&TopicOnDisk], lines: CommandLines<'_>, width: 
 
 /// The note on those of these topics whose steps no resource and no `minAge` binds.
 fn without_min_age<'a>(topics: impl Iterator<Item = &'a TopicOnDisk>) -> Option<String> {
-    let unbound = topics.filter(|topic| topic.edited_in.is_none() && !topic.has_min_age);
+    let unbound =
+        topics.filter(|topic| topic.edited_in.is_none() && !topic.has_min_age && !topic.is_on_engine);
     let names = Vec::from_iter(unbound.map(|topic| topic.name.clone()));
     (!names.is_empty()).then(|| {
         format!(
@@ -97,6 +105,8 @@ pub(super) fn lossy(topics: &[&TopicOnDisk], lines: CommandLines<'_>, width: usi
             .filter(|(topic, ..)| topic.step.is_none())
             .map(|(topic, ..)| *topic),
     );
+    let mut losses = found.iter().flat_map(|(_, step, _)| &step.losses);
+    let may_skip = losses.any(|loss| loss.records_if_it_skips.is_some());
     for (topic, step, bytes) in found {
         let mut losses = Vec::from_iter(step.losses.iter().take(MAX_READERS).map(loss));
         let further = step.losses.len().saturating_sub(MAX_READERS);
@@ -109,7 +119,7 @@ pub(super) fn lossy(topics: &[&TopicOnDisk], lines: CommandLines<'_>, width: usi
             "{}: deleting its unread records too raises the promised saving by {}; {}; the limit is {}{caution}.",
             topic.name,
             about_bytes(bytes),
-            losses.join(", "),
+            losses.join("; "),
             topic.limits.as_deref().unwrap_or("unknown")
         );
         let setting = format!("{RETENTION_MS}={}", show_duration_ms(step.retention_ms));
@@ -122,15 +132,23 @@ pub(super) fn lossy(topics: &[&TopicOnDisk], lines: CommandLines<'_>, width: usi
         }
         page.push_str(&entry(&effect, &next, width));
     }
-    page.extend(note.map(|note| paragraph("", &note, width)));
+    let notes = note
+        .iter()
+        .map(String::as_str)
+        .chain(may_skip.then_some(SKIPPING));
+    page.extend(notes.map(|note| paragraph("", note, width)));
     page
 }
 
 fn loss(loss: &ExpectedLoss) -> String {
     let reader = loss.kind.named(&loss.name);
-    match loss.records {
-        0 => format!("{reader} would lose none yet"),
-        records => format!("{reader} would lose up to {}", text::plural(records, "record")),
+    let records = text::plural(loss.records, "record");
+    match (loss.records, loss.records_if_it_skips) {
+        (0, _) => format!("{reader} would lose none yet"),
+        (_, None) => format!("{reader} would lose up to {records}"),
+        (_, Some(unread)) => {
+            format!("{reader} would lose up to {records}, or all {unread} unread ones if it skips to the end")
+        }
     }
 }
 
@@ -160,7 +178,7 @@ fn accepted_edit(
     }
     let mut config = declared.spec.config.clone();
     config.insert(RETENTION_MS.to_owned(), step.retention_ms.to_string());
-    let accepted = AcceptedLoss::of_settings(&config)
+    let accepted = AcceptedLoss::of_layers(&config, &declared.spec.partition_config)
         .unspent(&declared.spec.spent_acceptances)
         .to_string();
     let mut edit = declared.edit(setting);
@@ -187,10 +205,7 @@ fn unguarded_change(topic: &str, step: &LossyStep, setting: &str, lines: Command
         text::flag_with("topic", topic),
         Vec::from_iter(ignored).join(" ")
     );
-    NextStep {
-        words: String::new(),
-        command: Some(command),
-    }
+    NextStep::with_command("", command)
 }
 
 #[cfg(test)]
@@ -229,6 +244,7 @@ mod tests {
                     kind: ReaderKind::Group,
                     name: "billing".to_owned(),
                     records: 7,
+                    records_if_it_skips: Some(9),
                     can_be_ignored,
                 }],
                 ..LossyStep::default()
@@ -250,7 +266,9 @@ mod tests {
         };
         let page = last(&orders(Some(spec), true));
         for part in [
-            "promised saving by 2.0 MiB; group billing would lose up to 7 records",
+            "promised saving by 2.0 MiB; group billing would lose up to 7 records, or all 9 unread ones if",
+            "stop it first",
+            r#"undo: kubectl --namespace shop patch"#,
             "retention.ms=3600000 segment.ms=600000",
             "again=2",
             r#""trim":null"#,
@@ -278,10 +296,10 @@ mod tests {
     fn each_note_is_for_its_kind_of_step() {
         let notes = |spec| {
             let page = lossless(&[&orders(spec, true)], "".into(), usize::MAX);
-            ["Not checked", "instead of six minutes", "until you take it out"].map(|note| page.contains(note))
+            ["Not checked", "instead of six minutes", "until you undo it"].map(|note| page.contains(note))
         };
         assert_eq!(notes(None), [true, true, false]);
-        assert_eq!(notes(Some(DeclaredSpec::default())), [false, false, true]);
+        assert_eq!(notes(Some(DeclaredSpec::default())), [false, true, true]);
         assert_eq!(lossless(&[], "".into(), usize::MAX), "");
     }
 

@@ -1,7 +1,7 @@
 //! The brokers and their disks: how full each is, what keeps the bytes of its largest topics, and what frees them.
 use axum::http::StatusCode;
 use maud::{Markup, html};
-use tidemark_core::survey::{DirectorySurvey, FreeingStep, SharedStep, Survey, TopicOnDisk};
+use tidemark_core::survey::{DirectorySurvey, FreeingStep, SharedStep, TopicOnDisk};
 use tidemark_core::units::about_bytes;
 
 use super::{Page, widgets};
@@ -9,15 +9,6 @@ use crate::address::PageAddress;
 
 /// The largest topics of a directory that are listed, and as many of those that free most.
 const MAX_TOPICS: usize = 10;
-
-/// The one volume of an engine, as a directory.
-pub(crate) fn volume_of_engine(survey: &Survey) -> DirectorySurvey {
-    let logs = survey.topics.iter().flat_map(|topic| {
-        let partitions = topic.partitions.iter();
-        partitions.filter_map(|one| Some((topic.name.as_str(), one.partition, one.size_bytes?)))
-    });
-    DirectorySurvey::new(survey, logs, false)
-}
 
 /// The page. It is not live, because every topic is surveyed for it. `flags` is what a command needs to reach the storage.
 pub(crate) fn page(
@@ -46,11 +37,11 @@ pub(crate) fn page(
                 h2 { "What frees space" }
                 p.note { "These steps delete nothing that a known reader has yet to read. What they delete cannot be read again." }
                 @for shared in &steps { (step(shared, flags)) }
-                @if steps.iter().any(|one| one.step.trim_older_than_ms.is_some() && one.edited_in().is_none()) {
+                @if steps.iter().any(|one| one.step.trim_older_than_ms.is_some()) {
                     p.note { (FreeingStep::short_margin()) }
                 }
-                @if steps.iter().any(|one| one.step.trim_older_than_ms.is_some() && one.edited_in().is_some()) {
-                    p.note { (FreeingStep::DECLARED_TRIM) }
+                @if steps.iter().any(|one| one.edited_in().is_some()) {
+                    p.note { (FreeingStep::STAYS_DECLARED) }
                 }
             }
         }
@@ -132,6 +123,10 @@ fn step(shared: &SharedStep<'_>, flags: &str) -> Markup {
         }
         @if let Some(command) = &next.command {
             div.copy { pre { (widgets::breakable(command)) } button.scripted type="button" data-copy { "Copy command" } }
+        }
+        @if let Some(undo) = &next.undo {
+            p { "Once the space is free, undo it:" }
+            div.copy { pre { (widgets::breakable(undo)) } button.scripted type="button" data-copy { "Copy undo" } }
         }
     }
 }

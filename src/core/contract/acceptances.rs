@@ -4,6 +4,8 @@
 //! permission is spent in the write that records those settings, so no restart and no repetition can use it twice.
 use serde::{Deserialize, Serialize};
 
+/// The annotation by which a Topic or a KafkaTopic accepts one loss.
+pub const ACCEPT_LOSS_ANNOTATION: &str = "tidemark.dev/accept-loss";
 /// The longest text of an acceptance.
 pub const MAX_ACCEPTANCE_BYTES: usize = 1_024;
 /// How many spent acceptances a topic remembers.
@@ -39,6 +41,16 @@ impl Acceptances {
     /// A request replaces the pending change, and its acceptance that of the change.
     pub fn declare(&mut self, requested: Option<&str>) {
         self.open = self.unspent(requested).map(str::to_owned);
+    }
+
+    /// Takes in those that were spent elsewhere.
+    pub fn add_spent(&mut self, spent: impl IntoIterator<Item = String>) {
+        for text in spent {
+            self.open.take_if(|open| *open == text);
+            if !self.spent.contains(&text) && self.spent.len() < MAX_SPENT {
+                self.spent.push(text);
+            }
+        }
     }
 
     /// The declared settings are in force, whether or not a reader has lost records by them.

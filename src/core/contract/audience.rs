@@ -23,7 +23,11 @@ impl Audience {
 }
 
 /// What a KafkaTopic has in the place of the fields of a Topic.
-const ANNOTATIONS: [(&str, &str); 10] = [
+const ANNOTATIONS: [(&str, &str); 12] = [
+    (
+        "spec.readers.onLoss accepts the loss",
+        "the file of --readers accepts the loss",
+    ),
     (
         "spec.readers.onLoss or an annotation accepts the loss",
         "an annotation accepts the loss",
@@ -49,13 +53,18 @@ const ANNOTATIONS: [(&str, &str); 10] = [
         "spec.readers.headroom",
         "headroom in the annotation tidemark.dev/readers",
     ),
+    ("spec.trim.readFor", "tidemark.dev/trim-read-for"),
     ("spec.trim.olderThan", "tidemark.dev/trim-older-than"),
     ("spec.trim", "tidemark.dev/trim-older-than"),
     ("spec.minAge", "tidemark.dev/min-age"),
 ];
 
 /// What a command has in the place of the fields of a Topic.
-const FLAGS: [(&str, &str); 11] = [
+const FLAGS: [(&str, &str); 13] = [
+    (
+        "spec.readers.onLoss accepts the loss",
+        "the file of --readers accepts the loss",
+    ),
     (
         "spec.readers.onLoss: Allow",
         "acceptLoss in the file of --readers",
@@ -70,6 +79,7 @@ const FLAGS: [(&str, &str); 11] = [
     ("spec.readers.whenNone: Allow", "--when-none allow"),
     ("spec.readers.whenNone is Refuse", "--when-none is refuse"),
     ("spec.readers.headroom", "--headroom"),
+    ("spec.trim.readFor", "--headroom"),
     ("spec.trim.olderThan", "trim.olderThan"),
     ("spec.trim", "trim.olderThan"),
     ("spec.minAge", "minAge"),

@@ -28,7 +28,7 @@ mod urgency;
 mod verdict;
 mod warning;
 
-pub use self::acceptances::{Acceptances, MAX_ACCEPTANCE_BYTES};
+pub use self::acceptances::{ACCEPT_LOSS_ANNOTATION, Acceptances, MAX_ACCEPTANCE_BYTES};
 pub use self::audience::Audience;
 pub use self::compaction::ObservedCompaction;
 pub use self::desired::{

@@ -21,7 +21,8 @@ pub struct PartitionPass {
     #[serde(default, skip_serializing_if = "is_zero")]
     pub deleted_by_trim: i32,
     pub bytes_freed: i64,
-    /// Why something past its limit was left, if so: `future_timestamp`, `clock_jump`, `error`, `unread`.
+    /// Why something past its limit was left, if so: `future_timestamp`, `clock_jump`, `error`, `unread`,
+    /// `open_transaction`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left: Option<String>,
     /// Why something past its limit was left, as a sentence.

@@ -1,4 +1,5 @@
 //! Every next step of a verdict, with its sentence. The rules say when each is offered.
+use super::acceptances::ACCEPT_LOSS_ANNOTATION;
 use super::reader_total::OpenTransaction;
 use super::sentences::sentences;
 use super::verdict::{ReaderKind, SafeLimit};
@@ -101,9 +102,12 @@ sentences! {
 
     // The loss is accepted.
     AllowLoss => "Only an accepted loss applies it, as with spec.readers.onLoss: Allow";
-    AcceptLossOnce { annotation: &'static str, value: String, may_be_bound: bool } => format!(
-        "To accept the loss once, annotate the Topic with {annotation}=\"{value}\"{}",
-        if may_be_bound { ", unless its KafkaCluster has spec.bindReaders" } else { "" }
+    AcceptLossOnce { resource: &'static str, value: String, may_be_bound: bool, running: Option<String> } => format!(
+        "To accept the loss once, annotate the {resource} with {ACCEPT_LOSS_ANNOTATION}=\"{value}\"{}{}",
+        if may_be_bound { ", unless its KafkaCluster has spec.bindReaders" } else { "" },
+        running.map_or_else(String::new, |group| {
+            format!("; first stop group {}, or it may skip all that it has not read", text::name(&group))
+        })
     );
     AcceptLossInFile { topic: String, change: String } => format!(
         "To accept the loss, add this to the file of --readers: - {{topics: [\"{topic}\"], acceptLoss: \"{change}\"}}"

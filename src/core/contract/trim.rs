@@ -15,6 +15,23 @@ use crate::units::about_bytes;
 pub struct TrimPolicy {
     /// The floor: younger records are never trimmed, ms. At least 0 and below `retention.ms`.
     pub older_than_ms: i64,
+    /// How long a record has to have been read before it goes, ms; absent for the headroom of the readers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub read_for_ms: Option<i64>,
+}
+
+impl TrimPolicy {
+    pub const fn older_than(older_than_ms: i64) -> Self {
+        Self {
+            older_than_ms,
+            read_for_ms: None,
+        }
+    }
+
+    /// How long the positions of readers with this headroom are watched, ms.
+    pub fn window_ms(self, headroom_ms: i64) -> i64 {
+        self.read_for_ms.unwrap_or(headroom_ms).max(0)
+    }
 }
 
 /// What is older than `olderThan` and kept for one reader. Readers overlap: their bytes do not add up.
@@ -53,6 +70,9 @@ pub struct PartitionTrim {
 pub struct ObservedTrim {
     /// As declared, ms.
     pub older_than_ms: i64,
+    /// As declared, ms.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub read_for_ms: Option<i64>,
     /// `Trimming` or `KeptForReader` while trim is active; any other says why a partition is not trimmed.
     pub reason: Reason,
     /// The state of trim as a sentence, without figures that change.
@@ -102,6 +122,7 @@ impl ObservedTrim {
     pub fn policy(&self) -> TrimPolicy {
         TrimPolicy {
             older_than_ms: self.older_than_ms,
+            read_for_ms: self.read_for_ms,
         }
     }
 

@@ -450,9 +450,10 @@ pub struct SettingChange {
 /// Whether the key of a change is the path of a policy or of `access`, and no setting of the topic.
 pub fn is_policy_field(key: &str) -> bool {
     key.starts_with("readers.")
+        || key.starts_with("trim.")
         || matches!(
             key,
-            "deletionPolicy" | "deletionDelay" | "access" | "trim.olderThan" | "maxAge" | "minAge"
+            "deletionPolicy" | "deletionDelay" | "access" | "maxAge" | "minAge"
         )
 }
 

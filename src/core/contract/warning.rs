@@ -1,4 +1,5 @@
 //! Every warning of a verdict, with its sentence. The rules say when each is given.
+use super::acceptances::ACCEPT_LOSS_ANNOTATION;
 use super::reader_total::{ReaderTotal, list_readers, totals_in_words};
 use super::sentences::sentences;
 use super::verdict::ReaderKind;
@@ -16,6 +17,22 @@ sentences! {
 
     // Readers.
     IgnoredLoss { readers: Vec<ReaderTotal> } => totals_in_words(&Vec::from_iter(&readers), "ignored ");
+    MaySkipToEnd { group: String, unread: i64, more: usize } => format!(
+        "with auto.offset.reset=latest, group {} then skips to the end, and misses up to {} and all that arrive until \
+         then{}; to prevent that, stop it until the records are gone, and reset it with the command that `tidemark \
+         topics` then shows",
+        text::name(&group),
+        text::plural(unread, "unread record"),
+        if more > 0 { format!(", as {more} more may") } else { String::new() }
+    );
+    CommitAtMarker { group: String, lines: String } => format!(
+        "if group {} has stopped, it may skip later records, because the change deletes the transaction's marker at its \
+         commit; move its offsets past the markers, each a line of a file for kafka-consumer-groups.sh --group {} \
+         --reset-offsets --execute --from-file:{lines}",
+        text::name(&group),
+        text::shell_word(&group)
+    );
+    UnfitAcceptance { why: String } => format!("the annotation {ACCEPT_LOSS_ANNOTATION} {why}");
     PartitionWithoutReader { partition: i32, more: usize } => format!(
         "no reader of partition {partition}{} is known, so records that nobody has read may be deleted there; a group \
          under readers.required counts on every partition",

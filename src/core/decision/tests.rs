@@ -50,9 +50,7 @@ impl Scene {
         let mut facts = Facts::from(TrimFacts {
             topic: self.topic,
             topic_id: String::new(),
-            trim: TrimPolicy {
-                older_than_ms: self.age_ms,
-            },
+            trim: TrimPolicy::older_than(self.age_ms),
             policy: &self.policy,
             retention_ms: Some(30 * DAY_MS),
             cuts: vec![cut],
@@ -186,6 +184,14 @@ fn row(rule: Rule) -> (fn(&mut Scene), [Cell; 3]) {
                 scene.policy.ignored.push(IgnoredReader { group, reason });
             },
             [Warns; 3],
+        ),
+        Rule::Skips => (
+            |scene| (scene.position, scene.policy.on_loss) = (99, OnLoss::Allow),
+            [
+                Warns,
+                NotApplicable("it accepts no loss"),
+                NotApplicable("it leaves nothing to skip"),
+            ],
         ),
         Rule::MinAgeWeakened => (
             |scene| scene.found = |facts| facts.former_min_age_ms = Some(DAY_MS),

@@ -3,6 +3,7 @@
 //! A reader stops counting only for a positive reason: it has read the records, somebody has ignored it or deleted its
 //! group, or its next record is deleted. [`step`] is that rule, for the engine and for a Kafka cluster. [`UncommittedReaders`]
 //! has the readers that leave no commit behind.
+mod departures;
 mod gone;
 mod ignored;
 mod skipped;
@@ -10,6 +11,7 @@ mod uncommitted;
 
 use std::ops::{Range, RangeInclusive};
 
+pub use self::departures::{Departure, Departures};
 pub use self::gone::{NextExpiries, add_gone, is_followed, outlasts_its_offsets, recall_expired};
 pub use self::ignored::{forgotten_by_ignoring, released_with_positions};
 pub use self::skipped::SkippedOffsets;

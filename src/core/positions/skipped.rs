@@ -1,19 +1,25 @@
-//! A consumer whose offsets have expired starts at the end of the log, unless somebody restores them. A Kafka cluster
-//! shows only its commit, which looks the same as that of a consumer that has read everything.
+//! A consumer whose offsets have expired, or whose next record was deleted, goes on at the end of the log by default. A
+//! Kafka cluster shows only its commit, which looks the same as that of a consumer that has read everything.
+use std::ops::Range;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::contract::{ReaderKind, ReadersPolicy};
-use crate::retention::{PositionState, Reader, Reading};
+use crate::contract::{ReaderKind, ReaderTotal, ReadersPolicy, Remedy};
+use crate::retention::{AtRisk, PositionState, Reader, Reading};
 use crate::telemetry::text;
 use crate::units::{DAY_MS, show_duration_ms};
 
-/// A partition on which a gone group has come back at the end of the log.
+/// A partition on which a group has gone on at the end of the log, after its offsets had expired or its next record
+/// was deleted.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SkippedOffsets {
-    /// When the group came back, in ms since 1970.
+    /// When it did so, in ms since 1970.
     pub at_ms: i64,
+    /// The offset at which it went on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub end: Option<i64>,
     /// The id of the group.
     pub group: String,
     /// The first offset that it had not read.
@@ -23,11 +29,11 @@ pub struct SkippedOffsets {
 }
 
 impl SkippedOffsets {
-    /// How long changes wait for them after the return of their group, ms.
+    /// How long changes wait for them from then on, ms.
     pub const COUNT_FOR_MS: i64 = DAY_MS;
 
-    /// Whether changes still wait for it: for a day, unless its group has gone back to what it skipped. `readers` are
-    /// those that the cluster shows, and the log starts at `log_start`.
+    /// Whether changes still wait for it: for a day, unless its group has gone back to what it skipped, or all of that is
+    /// deleted. `readers` are those that the storage shows, and the log starts at `log_start`.
     pub fn counts(&self, readers: &[Reader], policy: &ReadersPolicy, log_start: i64, now_ms: i64) -> bool {
         let state = readers
             .iter()
@@ -36,8 +42,18 @@ impl SkippedOffsets {
         let has_gone_back = matches!(state, Some(PositionState::At(offset))
             if offset <= self.reading(policy).commit_for(self.next.max(log_start)).max(0));
         !has_gone_back
+            && self.end.is_none_or(|end| log_start < end)
             && !policy.ignores(&self.group)
             && now_ms.saturating_sub(self.at_ms) < Self::COUNT_FOR_MS
+    }
+
+    /// Those of `all` that a group has skipped of a partition, and that its `log` still has.
+    pub fn offsets(all: &[Self], group: &str, partition: i32, log: Range<i64>) -> Option<Range<i64>> {
+        let found = all
+            .iter()
+            .find(|one| one.partition == partition && one.group == group)?;
+        Some(found.next.max(log.start)..found.end.unwrap_or(i64::MAX).min(log.end))
+            .filter(|left| !left.is_empty())
     }
 
     /// Puts its group among `readers` back at the first offset that it may have skipped.
@@ -65,6 +81,24 @@ impl SkippedOffsets {
         self.reading(policy).commit_for(self.next)
     }
 
+    /// Marks the groups `at_risk` that stand before offsets of `all`, and returns how the first `listed` one goes back.
+    pub fn explain(
+        all: &[Self],
+        (topic, policy): (&str, &ReadersPolicy),
+        at_risk: &mut [AtRisk],
+        listed: &[ReaderTotal],
+    ) -> Option<Remedy> {
+        for risk in at_risk.iter_mut().filter(|risk| risk.kind == ReaderKind::Group) {
+            risk.has_skipped = all
+                .iter()
+                .any(|one| one.partition == risk.partition && *one.group == *risk.name);
+        }
+        let step = listed
+            .iter()
+            .find_map(|reader| Self::describe(all, topic, &reader.name, policy));
+        step.map(Remedy::Other)
+    }
+
     /// What events and verdicts say of `group`, if it is among `all`.
     pub fn describe(all: &[Self], topic: &str, group: &str, policy: &ReadersPolicy) -> Option<String> {
         let of_group = all.iter().filter(|one| one.group == group);
@@ -73,8 +107,8 @@ impl SkippedOffsets {
         );
         (!lines.is_empty()).then(|| {
             format!(
-                "The offsets of group {} had expired, and it has come back at the end of topic {topic}, so it may have skipped \
-                 records. Changes wait for those for {} after its return. To read them, stop the group and go back to these \
+                "Group {} has gone on at the end of topic {topic} after its position was gone, so it may have skipped \
+                 records. Changes wait for those for {}. To read them, stop the group and go back to these \
                  positions, each a line of a file for kafka-consumer-groups.sh --group GROUP --reset-offsets --execute \
                  --from-file:{lines}",
                 text::name(group),

@@ -142,6 +142,8 @@ impl Blockers {
                 blocked.beyond_end = Some(blocked.beyond_end.map_or(position, |least| least.min(position)));
             }
             self.losses.push(number, &risk);
+            self.losses
+                .note_unread((number, reader), &risk, projection.high_watermark);
             self.worst.offer(risk);
         }
         self.can_clamp &= projection.can_clamp;

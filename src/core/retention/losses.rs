@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::hints::Hints;
-use super::readers::{CountedPosition, Reading};
+use super::readers::{CountedPosition, Reader, Reading};
 use crate::contract::{ClosestReader, MOST_READERS_LISTED, ReaderKind, ReaderTotal};
 
 /// A reader that would lose records on a partition.
@@ -85,6 +85,17 @@ pub struct Losses {
     pub(crate) closest_stopped: Option<ClosestReader>,
     /// Whether any reader loses a record within the safety margin of a running one.
     has_early_loss: bool,
+    /// By the reader's place.
+    at_stake: BTreeMap<usize, GroupAtStake>,
+}
+
+/// What a group has not read of the partitions on which it loses records.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct GroupAtStake {
+    pub name: Arc<str>,
+    /// As a span of offsets.
+    pub unread: i64,
+    pub has_members: bool,
 }
 
 /// What one reader would lose on one partition.
@@ -175,6 +186,28 @@ impl Losses {
             (can_catch_up, Reverse(total.records_at_risk), &total.name)
         });
         totals.into_iter().map(|(_, total)| total).collect()
+    }
+
+    /// The groups that have more unread than they lose for certain.
+    pub(crate) fn at_stake(&self) -> impl Iterator<Item = &GroupAtStake> {
+        let groups = self.at_stake.iter();
+        let with_more = groups.filter(|(place, group)| {
+            let total = self.totals.get(place);
+            total.is_some_and(|total| group.unread > total.records_at_least)
+        });
+        with_more.map(|(_, group)| group)
+    }
+
+    /// Notes what a reader at risk has not read of a log that ends at `end`, if it is a group with a commit there.
+    pub(super) fn note_unread(&mut self, (place, reader): (usize, &Reader), risk: &AtRisk, end: i64) {
+        if risk.can_expire() && matches!(risk.counted_position, CountedPosition::At(_)) {
+            let group = self.at_stake.entry(place).or_insert_with(|| GroupAtStake {
+                name: Arc::clone(&risk.name),
+                unread: 0,
+                has_members: !reader.is_empty,
+            });
+            group.unread = group.unread.saturating_add(end.saturating_sub(risk.lost.start));
+        }
     }
 
     /// How many readers and partitions there are.

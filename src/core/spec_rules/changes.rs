@@ -41,6 +41,8 @@ pub fn policy_changes(from: &TopicPolicy, to: &DesiredTopic) -> Vec<SettingChang
     changes.readers(&from.readers, &to.readers);
     let floors = [from.trim, to.trim].map(|trim| Some(trim?.older_than_ms));
     changes.duration("trim.olderThan", floors, "off");
+    let windows = [from.trim, to.trim].map(|trim| trim?.read_for_ms);
+    changes.duration("trim.readFor", windows, "default");
     let [before, after] =
         [from.max_age_ms, to.max_age_ms].map(|ms| ms.map_or_else(|| "none".to_owned(), show_max_age));
     changes.value("maxAge", &before, &after);

@@ -10,8 +10,12 @@ use crate::keys::{self, RETENTION_MS};
 use crate::settings::Overrides;
 use crate::spec_rules::trim_conflict;
 use crate::telemetry::text;
-use crate::trim::TRIM_ANNOTATION;
-use crate::units::parse_duration_ms;
+use crate::trim::{READ_FOR_ANNOTATION, TRIM_ANNOTATION};
+use crate::units::{parse_duration_ms, show_duration_ms};
+
+/// The fields of `spec.trim`, each with its annotation on a KafkaTopic.
+const OLDER_THAN: (&str, &str) = ("olderThan", TRIM_ANNOTATION);
+const READ_FOR: (&str, &str) = ("readFor", READ_FOR_ANNOTATION);
 
 /// What an edit has to fit of a spec.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,6 +37,9 @@ pub struct DeclaredSpec {
     /// The values of the annotation tidemark.dev/accept-loss that cover nothing any more.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub spent_acceptances: Vec<String>,
+    /// `spec.trim.readFor`, ms.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trim_read_for_ms: Option<i64>,
 }
 
 impl DeclaredSpec {
@@ -59,12 +66,18 @@ impl DeclaredSpec {
             blocked_keys,
             needs_reader: policy.readers.when_none == WhenNone::Refuse,
             spent_acceptances: Vec::new(),
+            trim_read_for_ms: policy.trim.and_then(|trim| trim.read_for_ms),
         }
     }
 
     /// Whether it stays valid with this `olderThan`.
     pub fn accepts_trim(&self, older_than_ms: i64) -> bool {
-        trim_conflict(TrimPolicy { older_than_ms }, &self.config, &self.partition_config).is_none()
+        trim_conflict(
+            TrimPolicy::older_than(older_than_ms),
+            &self.config,
+            &self.partition_config,
+        )
+        .is_none()
     }
 
     /// A blocked key that an edit of `key` would leave as it is. A change is applied as a whole, so the edit would be
@@ -108,9 +121,40 @@ impl DeclaringTopic {
         let edit = TopicEdit {
             topic: self,
             patch: json!({}),
+            undo: json!({}),
             clauses: Vec::new(),
         };
         edit.and(setting)
+    }
+
+    /// The declared value of a setting as a manifest has it.
+    fn written(&self, key: &str) -> Option<String> {
+        let value = self.spec.config.get(key)?;
+        let shown = keys::shown(key, value);
+        let is_exact = keys::parse_with_units(key, &shown).is_ok_and(|parsed| parsed == *value);
+        Some(if is_exact && !self.is_strimzi() {
+            shown
+        } else {
+            value.clone()
+        })
+    }
+
+    /// The place of a field of trim in a patch.
+    fn trim_field<'a>(&self, patch: &'a mut Value, (field, annotation): (&str, &str)) -> &'a mut Value {
+        match self.is_strimzi() {
+            true => &mut patch["metadata"]["annotations"][annotation],
+            false => &mut patch["spec"]["trim"][field],
+        }
+    }
+
+    /// Has a patch leave exactly this `olderThan` and `readFor`.
+    fn write_trim(&self, patch: &mut Value, [older_than, read_for]: [Option<String>; 2]) {
+        if older_than.is_none() && !self.is_strimzi() {
+            patch["spec"]["trim"] = Value::Null;
+        } else {
+            *self.trim_field(patch, OLDER_THAN) = older_than.into();
+            *self.trim_field(patch, READ_FOR) = read_for.into();
+        }
     }
 
     fn is_strimzi(&self) -> bool {
@@ -124,6 +168,8 @@ pub struct TopicEdit<'a> {
     topic: &'a DeclaringTopic,
     /// Null where no patch makes it.
     patch: Value,
+    /// The patch that restores the present values.
+    undo: Value,
     clauses: Vec<String>,
 }
 
@@ -143,6 +189,7 @@ impl TopicEdit<'_> {
             .filter(|_| self.topic.is_strimzi());
         let written = number.as_deref().unwrap_or(value);
         self.patch["spec"]["config"][key] = written.into();
+        self.undo["spec"]["config"][key] = self.topic.written(key).into();
         self.clauses
             .push(format!("set `{key}={written}` under `spec.config`"));
         let limit_ms = parse_duration_ms(value).ok().filter(|_| key == RETENTION_MS);
@@ -163,11 +210,22 @@ impl TopicEdit<'_> {
         self
     }
 
+    /// The same, whose trim takes what has been read for this long.
+    #[must_use]
+    pub fn with_read_for(mut self, time: &str) -> Self {
+        *self.topic.trim_field(&mut self.patch, READ_FOR) = time.into();
+        self.clauses.push(format!("`spec.trim.readFor={time}`"));
+        self
+    }
+
     fn set_trim(&mut self, older_than: Option<&str>) {
-        if self.topic.is_strimzi() {
-            self.patch["metadata"]["annotations"][TRIM_ANNOTATION] = older_than.into();
-        } else {
-            self.patch["spec"]["trim"] = older_than.map(|age| json!({"olderThan": age})).into();
+        let topic = self.topic;
+        let former =
+            [topic.trim_older_than_ms, topic.spec.trim_read_for_ms].map(|ms| ms.map(show_duration_ms));
+        topic.write_trim(&mut self.undo, former);
+        match older_than {
+            Some(age) => *topic.trim_field(&mut self.patch, OLDER_THAN) = age.into(),
+            None => topic.write_trim(&mut self.patch, [None, None]),
         }
     }
 
@@ -184,6 +242,7 @@ impl TopicEdit<'_> {
             self.patch = Value::Null;
         } else {
             self.patch["spec"]["readers"]["whenNone"] = "Allow".into();
+            self.undo["spec"]["readers"]["whenNone"] = "Refuse".into();
         }
         self
     }
@@ -191,6 +250,7 @@ impl TopicEdit<'_> {
     #[must_use]
     pub fn with_annotation(mut self, key: &str, value: &str) -> Self {
         self.patch["metadata"]["annotations"][key] = value.into();
+        self.undo["metadata"]["annotations"][key] = Value::Null;
         let value = text::escaped(value);
         self.clauses
             .push(format!("add the annotation `{key}: \"{value}\"`"));
@@ -209,17 +269,22 @@ impl TopicEdit<'_> {
         let Some(plural) = plural.filter(|_| !self.patch.is_null()) else {
             return format!("{} in the {resource}{resumed}", self.clauses.join(" and ")).into();
         };
-        let mut patch = self.patch.clone();
-        patch.sort_all_objects();
-        // Behind its resource, no name is taken for a flag.
-        let command = format!(
-            "{} {} patch {} --type merge -p {}",
-            lines.kubectl,
-            text::flag_with("namespace", &resource.namespace),
-            text::shell_word(&format!("{plural}/{}", resource.name)),
-            text::shell_word(&patch.to_string())
-        );
-        NextStep::with_command(format!("edit the {resource}{resumed}"), command)
+        let command = |patch: &Value| {
+            let mut patch = patch.clone();
+            patch.sort_all_objects();
+            // Behind its resource, no name is taken for a flag.
+            format!(
+                "{} {} patch {} --type merge -p {}",
+                lines.kubectl,
+                text::flag_with("namespace", &resource.namespace),
+                text::shell_word(&format!("{plural}/{}", resource.name)),
+                text::shell_word(&patch.to_string())
+            )
+        };
+        NextStep {
+            undo: Some(command(&self.undo)),
+            ..NextStep::with_command(format!("edit the {resource}{resumed}"), command(&self.patch))
+        }
     }
 }
 
@@ -258,7 +323,36 @@ mod tests {
         );
         assert_eq!(
             patch(ResourceKind::KafkaTopic, "retention.ms=1h"),
-            json!({"spec": {"config": {"retention.ms": "3600000"}}, "metadata": {"annotations": {TRIM_ANNOTATION: null}}})
+            json!({"spec": {"config": {"retention.ms": "3600000"}}, "metadata": {"annotations": {TRIM_ANNOTATION: null, READ_FOR_ANNOTATION: null}}})
+        );
+    }
+
+    #[test]
+    fn the_undo_restores_what_the_edit_replaces() {
+        let mut topic = orders(ResourceKind::Topic);
+        topic.spec.config = [(RETENTION_MS.to_owned(), (30 * DAY_MS).to_string())].into();
+        let declared_trim = json!({"olderThan": "1d", "readFor": null});
+        assert_eq!(
+            topic.edit("trim.olderThan=1h").with_read_for("10s").undo,
+            json!({"spec": {"trim": declared_trim}})
+        );
+        assert_eq!(
+            topic.edit("retention.ms=1h").with_annotation("a", "b").undo,
+            json!({"spec": {"config": {"retention.ms": "30d"}, "trim": declared_trim}, "metadata": {"annotations": {"a": null}}})
+        );
+        assert_eq!(
+            topic.edit("retention.bytes=1Gi").undo,
+            json!({"spec": {"config": {"retention.bytes": null}}})
+        );
+        topic.trim_older_than_ms = None;
+        assert_eq!(
+            topic.edit("trim.olderThan=1h").undo,
+            json!({"spec": {"trim": null}})
+        );
+        topic.resource.kind = ResourceKind::KafkaTopic;
+        assert_eq!(
+            topic.edit("retention.ms=3d").undo,
+            json!({"spec": {"config": {"retention.ms": "2592000000"}}})
         );
     }
 

@@ -49,6 +49,8 @@ pub struct TopicOnDisk {
     /// Whether a `minAge` is known for it.
     #[serde(default)]
     pub has_min_age: bool,
+    #[serde(skip)]
+    pub is_on_engine: bool,
     /// Whether a Topic declares its settings, so that a command cannot change them.
     pub is_declared: bool,
     /// The Topic that its steps are edits of.
@@ -117,6 +119,15 @@ impl DirectorySurvey {
             .topics
             .sort_by_key(|topic| (topic.is_kept_long, Reverse((topic.freed_bytes, topic.bytes))));
         directory
+    }
+
+    /// The one volume of an engine.
+    pub fn of_engine(survey: &Survey) -> Self {
+        let logs = survey.topics.iter().flat_map(|topic| {
+            let partitions = topic.partitions.iter();
+            partitions.filter_map(|one| Some((topic.name.as_str(), one.partition, one.size_bytes?)))
+        });
+        Self::new(survey, logs, false)
     }
 
     /// Leaves out the topics that `survey` lacks, and what they free.
@@ -243,11 +254,10 @@ impl TopicOnDisk {
             here.fold(0, i64::saturating_add)
         };
         let shares = |partition: &PartitionSurvey| diagnosis?.by_partition.get(&partition.partition).copied();
+        // An engine has the whole topic on its volume, and its control API does not send the shares.
+        let is_whole = topic.disk.as_ref().is_some_and(|disk| disk.is_exact);
         let (due_bytes, freed_bytes) = match diagnosis {
-            // An engine has the whole topic on its volume, and its control API does not send the shares.
-            Some(whole) if topic.disk.as_ref().is_some_and(|disk| disk.is_exact) => {
-                (whole.due_bytes, whole.freed_bytes())
-            }
+            Some(whole) if is_whole => (whole.due_bytes, whole.freed_bytes()),
             _ => (
                 sum(&|partition| Some(shares(partition)?.0)),
                 sum(&|partition| Some(shares(partition)?.1)),
@@ -255,7 +265,10 @@ impl TopicOnDisk {
         };
         let lossy_step = diagnosis.and_then(|found| found.lossy_step.as_ref());
         let lossy_step = lossy_step.map(|step| LossyStep {
-            frees_bytes: sum(&|partition| step.by_partition.get(&partition.partition).copied()),
+            frees_bytes: match is_whole {
+                true => step.frees_bytes,
+                false => sum(&|partition| step.by_partition.get(&partition.partition).copied()),
+            },
             ..step.clone()
         });
         let read_bytes = sum(&|partition| partition.bytes_before(topic.trimmable_to(partition)?));
@@ -268,6 +281,7 @@ impl TopicOnDisk {
             limits: render::limits(topic, ""),
             is_kept_long: topic.is_kept_long(),
             has_min_age: topic.min_age_ms.is_some(),
+            is_on_engine: is_whole,
             is_declared: topic.disk.as_ref().is_some_and(|disk| disk.is_declared),
             edited_in: topic.edited_in(),
             lossy_step: lossy_step.filter(|step| step.frees_bytes > 0),

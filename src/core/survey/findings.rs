@@ -1,10 +1,11 @@
 //! What stands out in a survey, each with a next step.
 use std::cmp::Reverse;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 
 use serde::{Deserialize, Serialize};
 
 use super::diagnosis::{FUTURE_CURE, IGNORE_FUTURE, SECONDS_CURE};
+use super::losses::reset_command;
 use super::{
     CommandLines, GoesEarly, InternalTopic, KeptBy, NextStep, PartitionSurvey, ReaderSurvey, RetentionAdvice,
     RetentionLimits, Survey, TopicSurvey, render, reset_to_earliest,
@@ -47,7 +48,7 @@ pub enum FindingKind {
     NoWrites,
     /// It holds records that are older than twice its `retention.ms`.
     PastRetention,
-    /// A reader that runs has lost records, or is close to a loss; or one that stands still may soon miss a deletion.
+    /// A reader that runs has lost or skipped records, or is close to a loss; or one that stands still may soon miss a deletion.
     ReaderInDanger,
     /// A reader stands before a transaction that has been open for a minute.
     OpenTransaction,
@@ -159,6 +160,7 @@ impl Inspection<'_> {
                 self.stopped_group(reader)
                     .or_else(|| self.reader_in_danger(reader)),
             );
+            findings.extend(self.skipped_records(reader));
             findings.extend(self.misses_deletions(reader));
             findings.extend(self.open_transaction(reader));
         }
@@ -261,6 +263,7 @@ impl Inspection<'_> {
                 (0, 0)
             }
             _ if finding.kind == FindingKind::StateAtRisk => (1, 0),
+            _ if reader.is_some_and(|reader| reader.owed() > reader.unread()) => (0, 0),
             // Other topics without readers lose their oldest records all the time, and are meant to.
             _ if finding.kind == FindingKind::NoReaders && self.topic.looks_like_state().is_some() => {
                 self.unread_expires_in_ms().map_or((4, 0), |left_ms| (1, left_ms))
@@ -361,11 +364,44 @@ impl Inspection<'_> {
             loss(reader)?
         );
         let step = step_for_reader(reader.is_gone());
+        let reset = self
+            .before_a_start(reader)
+            .filter(|_| reader.lost() > 0 && !reader.is_gone());
+        let reset = reset.map_or_default(|reset| format!("stop it, and {reset}; then "));
         let next_step = match self.or_raise(reader) {
-            raise if raise.is_empty() => step.to_owned(),
-            raise => format!("{step},{raise}"),
+            raise if raise.is_empty() => format!("{reset}{step}"),
+            raise => format!("{reset}{step},{raise}"),
         };
         Some(self.of_reader(FindingKind::ReaderInDanger, reader, message, next_step))
+    }
+
+    fn skipped_records(&self, reader: &ReaderSurvey) -> Option<TopicFinding> {
+        let mut by_target: BTreeMap<String, Vec<i32>> = BTreeMap::new();
+        for one in &reader.positions {
+            let Some(skipped) = &one.skipped else { continue };
+            let log = self
+                .topic
+                .partition(one.partition)
+                .and_then(|log| log.offsets.as_ref().ok());
+            let target = match log.is_some_and(|log| log.log_start < skipped.start) {
+                true => format!("--to-offset {}", skipped.start),
+                false => "--to-earliest".to_owned(),
+            };
+            by_target.entry(target).or_default().push(one.partition);
+        }
+        let commands = by_target
+            .iter()
+            .map(|(target, partitions)| reset_command(&self.topic.name, &reader.name, partitions, target));
+        let command = commands.reduce(|one, other| format!("{one} && {other}"))?;
+        let message = format!(
+            "{} may have skipped up to {}, which count as unread for a day",
+            reader.kind.named(&reader.name),
+            text::plural(reader.owed() - reader.unread(), "record")
+        );
+        Some(TopicFinding {
+            next_step: NextStep::with_command("to read them, stop its consumers and run", command),
+            ..self.of_reader(FindingKind::ReaderInDanger, reader, message, String::new())
+        })
     }
 
     fn misses_deletions(&self, reader: &ReaderSurvey) -> Option<TopicFinding> {

@@ -87,10 +87,17 @@ pub fn after_a_loss(
 
 /// How a group whose commits are below the log starts of these partitions keeps their records.
 pub fn reset_to_earliest(topic: &str, group: &str, partitions: &[i32]) -> String {
+    format!(
+        "before it restarts, run `{}`",
+        reset_command(topic, group, partitions, "--to-earliest")
+    )
+}
+
+/// The command that moves the commits of a group on these partitions to a `target`.
+pub(super) fn reset_command(topic: &str, group: &str, partitions: &[i32], target: &str) -> String {
     let partitions: Vec<String> = partitions.iter().map(ToString::to_string).collect();
     format!(
-        "before it restarts, run `kafka-consumer-groups.sh --bootstrap-server HOST:PORT --group {} --topic {topic}:{} \
-         --reset-offsets --to-earliest --execute`",
+        "kafka-consumer-groups.sh --bootstrap-server HOST:PORT --group {} --topic {topic}:{} --reset-offsets {target} --execute",
         // A name that is cut or escaped would be that of another group.
         text::shell_word(if text::name(group) == group {
             group
@@ -234,7 +241,7 @@ impl LossTracker {
                 let mut tracked = before.remove(&key).unwrap_or_default();
                 for one in &reader.positions {
                     // Who remembers a reader that is gone reports its losses.
-                    if one.is_gone {
+                    if one.is_gone && !one.has_departed {
                         tracked.remove(&one.partition);
                         continue;
                     }

@@ -10,20 +10,27 @@ pub struct NextStep {
     pub words: String,
     /// A command line that can be pasted.
     pub command: Option<String>,
+    /// The command that restores what this one replaces. The sentence leaves it out.
+    pub undo: Option<String>,
 }
 
 impl NextStep {
-    pub(super) fn with_command(words: impl Into<String>, command: String) -> Self {
+    pub fn with_command(words: impl Into<String>, command: String) -> Self {
         Self {
             words: words.into(),
             command: Some(command),
+            undo: None,
         }
     }
 }
 
 impl From<String> for NextStep {
     fn from(words: String) -> Self {
-        Self { words, command: None }
+        Self {
+            words,
+            command: None,
+            undo: None,
+        }
     }
 }
 

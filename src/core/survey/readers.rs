@@ -1,5 +1,6 @@
 //! The readers of a surveyed topic.
 use std::cmp::Reverse;
+use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
@@ -110,6 +111,12 @@ pub struct PositionSurvey {
     /// `auto.offset.reset=latest` it skips those records, so it has no headroom.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_out_of_range: bool,
+    /// The offsets of the log that it may have skipped within the last day. They count as unread, and are no lag.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub skipped: Option<Range<i64>>,
+    /// Whether it has no commit, and its position is the end that the log had when it left.
+    #[serde(skip)]
+    pub has_departed: bool,
     /// The first offset of the log from its position on that is not known to be a marker or aborted, where that was asked.
     #[serde(skip)]
     pub next_record: Option<i64>,
@@ -141,6 +148,23 @@ impl PositionSurvey {
             .max(0);
         (self.position, self.lag) = (Some(offset), Some(self.unread));
         self.lost = offsets.log_start.saturating_sub(offset).max(0);
+    }
+
+    /// The first offset that it has not read, where its position is known.
+    pub(super) fn first_unread(&self) -> Option<i64> {
+        let skipped = self.skipped.iter().map(|offsets| offsets.start);
+        Some(skipped.fold(self.position?, i64::min))
+    }
+
+    /// Its unread records, with those that it may have skipped.
+    pub(super) fn owed(&self) -> i64 {
+        self.unread.saturating_add(self.skipped_records())
+    }
+
+    pub(super) fn skipped_records(&self) -> i64 {
+        self.skipped
+            .as_ref()
+            .map_or(0, |offsets| offsets.end.saturating_sub(offsets.start))
     }
 
     /// The offsets at its position that were deleted unseen, and may have been markers.
@@ -341,6 +365,11 @@ impl ReaderSurvey {
     /// Records that the guard counts as unread.
     pub fn unread(&self) -> i64 {
         self.sum(|position| position.unread)
+    }
+
+    /// The same with those that it may have skipped.
+    pub(super) fn owed(&self) -> i64 {
+        self.sum(PositionSurvey::owed)
     }
 
     /// Offsets between its positions and the log starts.

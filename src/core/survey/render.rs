@@ -109,13 +109,10 @@ pub fn step_on_full_volume(topic: &TopicSurvey, flags: CommandLines<'_>) -> Opti
     );
     Some(match topic.edited_in() {
         Some(declared) => {
-            let NextStep { words, command } = step.edit_of(&declared, flags);
-            let trim = step
-                .trim_older_than_ms
-                .map(|_| ", whose trim begins after its readers.headroom and stays on");
+            let edit = step.edit_of(&declared, flags);
             NextStep {
-                words: format!("{effect}: {words}{}", trim.unwrap_or_default()),
-                command,
+                words: format!("{effect} and stays in force until it is undone: {}", edit.words),
+                ..edit
             }
         }
         None => NextStep::with_command(effect, step.commands(flags, &[&topic.name]).join(" && ")),

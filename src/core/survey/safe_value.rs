@@ -57,6 +57,17 @@ pub fn safe_retention_ms(
             return Err(NoSafeValue::Unknown(format!("partition {partition}: {cause}")));
         }
     }
+    // The survey has the commit of such a group, and so knows no age of the records that the guard waits for.
+    let skipped = topic.counted().find_map(|reader| {
+        let mut positions = reader.positions.iter();
+        positions.find_map(|one| Some((reader, one.partition, one.skipped.as_ref()?.start)))
+    });
+    if let Some((reader, partition, from)) = skipped {
+        return Err(NoSafeValue::Unknown(format!(
+            "{}, partition {partition}: it may have skipped records from offset {from}, and changes wait for those for a day",
+            reader.kind.named(&reader.name)
+        )));
+    }
     let headroom_ms = headroom_ms.max(0);
     let mut needed_ms = headroom_ms;
     for reader in topic.counted() {

@@ -473,7 +473,8 @@ fn after_a_loss_only_a_limit_that_is_near_the_reader_is_to_be_raised() {
         topic.limits.as_mut().unwrap().size_bytes = size_bytes;
         survey(topic).findings("")[0].next_step.to_string()
     };
-    assert_eq!(step(true, 12 * HOUR, None), "let it catch up");
+    let running = step(true, 12 * HOUR, None);
+    assert!(running.contains("--to-earliest") && running.ends_with("let it catch up"));
     assert!(!step(false, 12 * HOUR, None).contains("raise"));
     assert!(step(true, 12 * HOUR, Some(1 << 20)).ends_with("or raise retention.bytes to 2097152"));
 

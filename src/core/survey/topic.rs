@@ -287,7 +287,7 @@ impl TopicSurvey {
             let position = reader.position_on(partition)?;
             Some(
                 position
-                    .position
+                    .first_unread()
                     .filter(|_| !position.unknown.iter().any(UnknownCause::doubts_position)),
             )
         });

@@ -24,6 +24,8 @@ pub const DELETION_REASON: &str = "trim";
 
 /// The annotation that is `spec.trim.olderThan` on a KafkaTopic.
 pub const TRIM_ANNOTATION: &str = "tidemark.dev/trim-older-than";
+/// The same of `spec.trim.readFor`.
+pub const READ_FOR_ANNOTATION: &str = "tidemark.dev/trim-read-for";
 
 /// Why `spec.trim` is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

@@ -46,8 +46,8 @@ impl ObservedTrim {
         }
     }
 
-    /// Reports the wait of one headroom after a start or an edit, where records would go without it.
-    pub fn waits_for(&mut self, headroom_ms: i64) {
+    /// Reports the wait of one window after a start or an edit, where records would go without it.
+    pub fn waits_for(&mut self, window_ms: i64) {
         let mut partitions = self.partitions.iter();
         let due = partitions.find(|found| found.start_after > found.log_start);
         if let Some(due) = due
@@ -55,9 +55,9 @@ impl ObservedTrim {
         {
             self.message = format!(
                 "partition {} is not trimmed yet: after a start or an edit of trim, readers are observed for \
-                 {}; if Tidemark restarts more often, lower readers.headroom",
+                 {}; if Tidemark restarts more often, lower spec.trim.readFor",
                 due.partition,
-                show_duration_ms(headroom_ms)
+                show_duration_ms(window_ms)
             );
             self.reason = Reason::TrimWaiting;
         }

@@ -54,6 +54,7 @@ pub fn trim_state(
     let kept = partitions.iter().map(|found| found.trim.kept_bytes);
     ObservedTrim {
         older_than_ms: policy.older_than_ms,
+        read_for_ms: policy.read_for_ms,
         is_kept_for_gone_reader: reason == Reason::KeptForReader
             && readers
                 .first()

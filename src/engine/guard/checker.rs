@@ -3,6 +3,7 @@ use std::sync::Arc;
 
 use tidemark_core::contract::{Outcome, ReadersPolicy};
 use tidemark_core::decision::{UnknownFact, decide};
+use tidemark_core::positions::SkippedOffsets;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{CheckPeriod, Proposed, Rules, Watch, counted_readers};
 
@@ -144,6 +145,14 @@ impl Checker {
         let (mut facts, was_compacted) = change.facts(projections);
         facts.unknown.extend(self.unknown(topic, proposal, unreadable));
         describe_readers(&self.readers, topic, &mut facts.readers, now_ms);
+        let (skipped, found) = (self.readers.skipped(topic), &mut facts.readers);
+        let go_back = SkippedOffsets::explain(
+            &skipped,
+            (&topic.record.name, policy),
+            &mut found.impact.at_risk,
+            &found.listed,
+        );
+        found.remarks.remedies.extend(go_back);
         let (outcome, reason) = facts.ruling_on_readers();
         if outcome == Outcome::Applied && facts.readers.impact.effect.is_some() {
             change.add_slowest(&mut facts.readers);

@@ -63,8 +63,10 @@ pub(super) fn declare(record: &mut TopicRecord, policy: TopicPolicy, now_ms: i64
         (readers, deletion_policy, deletion_delay_ms);
     let shown = |ms: Option<i64>| ms.map_or_else(|| "(none)".to_owned(), show_duration_ms);
     let floor = |trim: Option<TrimPolicy>| trim.map(|trim| trim.older_than_ms);
+    let window = |trim: Option<TrimPolicy>| trim?.read_for_ms;
     let fields = [
         ("trim.olderThan", floor(record.trim), floor(trim)),
+        ("trim.readFor", window(record.trim), window(trim)),
         ("maxAge", record.max_age_ms, max_age_ms),
     ];
     let changed = fields.into_iter().filter(|(_, from, to)| from != to);

@@ -87,7 +87,7 @@ pub(super) fn advise(
         saving_bytes: Some(freed(survey, retention_ms)),
     });
     let floor_ms = TrimAdvice::proposed_floor_ms(survey, query.trim_older_than_ms).filter(|ms| {
-        let trim = TrimPolicy { older_than_ms: *ms };
+        let trim = TrimPolicy::older_than(*ms);
         trim_conflict(trim, &layers.config, &layers.partition_overrides()).is_none()
     });
     survey.trim_advice = floor_ms.map(|older_than_ms| {
@@ -144,7 +144,10 @@ fn add_declaration(observer: &Observer, record: &TopicRecord, survey: &mut Topic
     let pending = pending.map(|pending| observer.pending_change(pending));
     let partitions = record.layers.partition_overrides();
     let applied = (&record.layers.config, partitions.as_slice());
-    survey.declared_spec = Some(DeclaredSpec::new(&record.policy(), applied, pending.as_ref()));
+    survey.declared_spec = Some(DeclaredSpec {
+        spent_acceptances: record.acceptances.spent.clone(),
+        ..DeclaredSpec::new(&record.policy(), applied, pending.as_ref())
+    });
 }
 
 /// The details of a log with these segments, for the `ages` of a diagnosis and under a limit by age.

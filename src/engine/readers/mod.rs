@@ -3,12 +3,15 @@ pub(crate) mod activity;
 pub(crate) mod consumers;
 pub(crate) mod declared;
 pub(crate) mod ignored;
+pub(crate) mod owed;
 pub(crate) mod positions;
 pub(crate) mod record_times;
 pub(crate) mod trim;
+pub(crate) mod unreported;
 pub(crate) mod vanished;
 pub(crate) mod watch;
 
+use std::borrow::Cow;
 use std::cell::LazyCell;
 use std::ops::Range;
 use std::sync::Arc;
@@ -27,6 +30,7 @@ use tidemark_log::partition::PartitionLog;
 
 use self::activity::SeenCommits;
 use self::consumers::RememberedConsumers;
+use self::owed::OwedRecords;
 use crate::state::clock_guard::ClockGuard;
 use crate::topics::catalog::TopicState;
 use crate::topics::commits::{cross_gaps, offsets};
@@ -36,6 +40,7 @@ use crate::topics::commits::{cross_gaps, offsets};
 pub(crate) struct TopicReaders {
     pub groups: Arc<Groups>,
     pub consumers: Arc<RememberedConsumers>,
+    pub owed: Arc<OwedRecords>,
     pub clock_guard: Arc<ClockGuard>,
     pub clock: Arc<dyn Clock>,
     pub commit_moves: Arc<SeenCommits>,
@@ -53,12 +58,37 @@ impl TopicReaders {
 
     /// The same under another policy.
     pub(crate) fn all_under(&self, topic: &TopicState, policy: &ReadersPolicy) -> Vec<Reader> {
-        self.under(topic, policy, self.clock_guard.now_for_verdict())
+        self.shown(topic, policy, self.clock_guard.now_for_verdict())
     }
 
-    /// The readers of the guard and of trim: those that are there or gone, and those that `policy` declares where they
-    /// are at `now_ms`.
+    /// The readers of the guard and of trim: each group stands before what it has skipped.
     pub fn under(&self, topic: &TopicState, policy: &ReadersPolicy, now_ms: i64) -> Vec<Reader> {
+        let mut readers = self.shown(topic, policy, now_ms);
+        self.skipped(topic)
+            .iter()
+            .for_each(|one| one.rewind(&mut readers, policy));
+        readers
+    }
+
+    /// The same of the readers that are `counted` under the topic's own policy.
+    pub fn before_skips<'a>(
+        &self,
+        topic: &TopicState,
+        counted: &'a [CountedReader],
+    ) -> Cow<'a, [CountedReader]> {
+        let policy = &topic.record.readers;
+        match self.skipped(topic).is_empty() {
+            true => Cow::Borrowed(counted),
+            false => counted_readers(
+                self.under(topic, policy, self.clock_guard.now_for_verdict()),
+                policy,
+            )
+            .into(),
+        }
+    }
+
+    /// The readers that are there or gone, and those that `policy` declares where they are at `now_ms`.
+    fn shown(&self, topic: &TopicState, policy: &ReadersPolicy, now_ms: i64) -> Vec<Reader> {
         let mut readers = self.observed_under(topic, policy);
         self.begin_at_first_fetches(&mut readers, topic, policy);
         self.with_absent(readers, topic, policy, now_ms)
@@ -212,8 +242,9 @@ impl TopicReaders {
     pub(crate) fn note_commits(&self, topic: &TopicState) {
         let groups = self.groups.groups_on(&topic.record.name);
         self.commit_moves.note_moves(topic, &groups, &*self.clock);
-        self.commit_moves
-            .note_advances(topic, &self.as_stored(topic), &*self.clock);
+        let shown = self.as_stored(topic);
+        self.commit_moves.note_advances(topic, &shown, &*self.clock);
+        self.note_departures(topic, &shown);
     }
 
     /// Whether the commits of a group without members keep advancing.

@@ -1,5 +1,6 @@
 //! One reader on one partition. What is not known is absent, with the cause.
-use tidemark_core::contract::OpenTransaction;
+use tidemark_core::contract::{OpenTransaction, ReaderKind};
+use tidemark_core::positions::SkippedOffsets;
 use tidemark_core::retention::{CountedPosition, CountedReader};
 use tidemark_core::survey::{OffsetSpan, PositionSurvey, UnknownCause};
 use tidemark_log::log_state::OffsetBounds;
@@ -47,7 +48,9 @@ pub(crate) fn position_of(
             .extend(position.why_unknown().map(UnknownCause::Position));
         return Some(found);
     };
-    if lacks_commit(counted, position, &bounds) {
+    let departed_at = readers.departed_at(topic, &counted.reader, partition);
+    let next = departed_at.unwrap_or(next);
+    if departed_at.is_none() && lacks_commit(counted, position, &bounds) {
         // It is counted from the log start, so it has at least that headroom.
         found.unknown.push(UnknownCause::NoCommit);
     } else {
@@ -63,6 +66,11 @@ pub(crate) fn position_of(
         found.is_loss_bound = found.lost > 1;
         found.unread = log.records_at_most(next.max(bounds.log_start)..bounds.high_watermark);
         found.lag = Some(found.unread);
+    }
+    if counted.reader.kind == ReaderKind::Group {
+        let kept = bounds.log_start..bounds.high_watermark;
+        found.skipped =
+            SkippedOffsets::offsets(&readers.skipped(topic), &counted.reader.name, partition, kept);
     }
     if let Some(left) = readers.headroom_of(topic, partition, &counted.reader, now_ms) {
         found.headroom_ms = left.ms;

@@ -213,7 +213,9 @@ impl ReaderWatch {
                     &counted.reader,
                     counted.counted_position(partition, bounds.log_end),
                 );
-                if position.is_some_and(|position| lacks_commit(counted, position, &bounds)) {
+                if position.is_some_and(|position| lacks_commit(counted, position, &bounds))
+                    && self.readers.departed_at(topic, reader, partition).is_none()
+                {
                     continue;
                 }
                 let left = left_under_settings(topic, partition, reader.position(partition).state, now_ms);

@@ -23,6 +23,7 @@ use crate::events::Events;
 use crate::guard::pending_runner::PendingRunner;
 use crate::readers::consumers;
 use crate::readers::ignored::forget_ignored;
+use crate::readers::owed::follow_owed;
 use crate::state::clock_guard::ClockGuard;
 use crate::topics::findings;
 use crate::topics::registry::TopicRegistry;
@@ -140,6 +141,7 @@ impl Housekeeping {
         let now = self.config.clock.monotonic();
         self.probe_storage();
         self.reopen_failed();
+        self.passes.unreported.report_recovered(&self.passes.watch);
         if now >= due.pass {
             due.pass = self.next_pass(now);
             fail_point("housekeeping::before-pass");
@@ -153,6 +155,9 @@ impl Housekeeping {
         forget_ignored(&self.passes.watch);
         self.runner.wake_due();
         self.reports.refresh();
+        for topic in follow_owed(&self.passes.watch) {
+            self.runner.guard.pending.wake(&topic);
+        }
         self.report_findings();
         self.report_demand();
         self.limit_producers();

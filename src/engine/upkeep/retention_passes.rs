@@ -5,6 +5,7 @@
 //! takes effect.
 pub(crate) mod max_age;
 mod probation;
+mod transactions;
 pub(crate) mod trim;
 pub(crate) mod trim_once;
 
@@ -14,9 +15,11 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use tidemark_broker::groups::commit_lock::CommitLock;
+use tidemark_broker::transactions::Transactions;
 use tidemark_core::contract::{EventKind, PartitionPass, PassReport};
 use tidemark_core::retention::{Blocked, DeletionReason, FutureTime, Promises, counted_readers};
 use tidemark_core::survey::Alerts;
+use tidemark_core::telemetry::failpoints::fail_point;
 use tidemark_core::telemetry::metrics::Metrics;
 use tidemark_log::error::LogError;
 use tidemark_log::partition::PartitionLog;
@@ -27,6 +30,7 @@ use crate::config::EngineConfig;
 use crate::events::Events;
 use crate::guard::pending::PendingChanges;
 use crate::guard::pending_runner::PendingRunner;
+use crate::readers::unreported::UnreportedLosses;
 use crate::readers::vanished::VanishedReaders;
 use crate::readers::watch::{LowHeadroom, MovedStart, ReaderWatch};
 use crate::readers::{TopicReaders, declared};
@@ -47,6 +51,8 @@ pub(crate) struct RetentionPasses {
     pub readers: TopicReaders,
     pub watch: Arc<ReaderWatch>,
     pub vanished: Arc<VanishedReaders>,
+    pub unreported: UnreportedLosses,
+    pub transactions: Arc<Transactions>,
     pub pending: Arc<PendingChanges>,
     pub runner: Arc<PendingRunner>,
     pub commit_lock: Arc<CommitLock>,
@@ -111,6 +117,7 @@ impl RetentionPasses {
     pub fn run(&self) -> PassReport {
         let started = self.config.clock.monotonic();
         let running = self.trimmer.running.lock();
+        self.unreported.report_recovered(&self.watch);
         let now_ms = self.time_of_pass();
         let mut found = Found::default();
         found.report.at_ms = self.config.clock.wall_ms();
@@ -161,14 +168,20 @@ impl RetentionPasses {
     fn retain(&self, topic: &TopicState, now_ms: Option<i64>, found: &mut Found) {
         let declared = declared::readers(topic, &topic.record.readers, now_ms.unwrap_or(found.report.at_ms));
         let gone = self.readers.consumers_as_gone(topic, &topic.record.readers);
+        let overtakes =
+            now_ms.is_some_and(|now_ms| self.unreported.store_before_pass(&self.watch, topic, now_ms));
         match now_ms {
             Some(now_ms) => self.pass_over(topic, now_ms, found),
             None => self.report_skipped(topic, &mut found.report),
         }
         let moved = std::mem::take(&mut found.moved);
         if !moved.is_empty() {
+            fail_point("retention::deleted");
             self.watch.count_lost(topic, declared, &gone, &moved);
             self.pending.wake(&topic.record.name);
+        }
+        if overtakes {
+            self.unreported.clear();
         }
     }
 
@@ -297,7 +310,15 @@ impl RetentionPasses {
     ) {
         let name = &topic.record.name;
         let mut pass = nothing_done(name, partition, log.log_start());
-        match self.roll_and_retain(log, now_ms, promises, &mut pass.rolled) {
+        let (mut kept, mut open) = (promises.clone(), None);
+        if !self.config.kafka_exact {
+            // Without one, a transaction may begin at the end of the log before the segments go.
+            let log_end = log.log_end();
+            open = transactions::first_open(&self.transactions, log, now_ms);
+            kept.promises
+                .push(transactions::keeping_from(open.unwrap_or(log_end)));
+        }
+        match self.roll_and_retain(log, now_ms, &kept, &mut pass.rolled) {
             Ok(outcome) => {
                 self.count_deleted(&outcome);
                 fill(&mut pass, &outcome);
@@ -319,6 +340,12 @@ impl RetentionPasses {
                     pass.message = Some(format!(
                         "topic {name} partition {partition}: {}",
                         describe_blocked(future)
+                    ));
+                } else if let Some(offset) = open.filter(|_| !log.plan_keeping(now_ms, promises).is_empty()) {
+                    pass.left = Some("open_transaction".to_owned());
+                    pass.message = Some(format!(
+                        "topic {name} partition {partition}: segments past the retention limit are kept until the transaction \
+                         at offset {offset} ends or times out"
                     ));
                 } else if let Some(read_to) = promises.promises.iter().map(|promise| promise.read_to).min()
                     && !log.plan_keeping(now_ms, &Promises::NONE).is_empty()

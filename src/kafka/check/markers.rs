@@ -4,7 +4,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tidemark_core::contract::{OnLoss, ReaderKind};
+use tidemark_core::contract::{OnLoss, ReaderKind, Warning};
+use tidemark_core::decision::{Facts, UnknownFact};
+use tidemark_core::reason::Reason;
 use tidemark_core::retention::{Activities, Activity, CountedReader, Membership, PositionState, Reading};
 use tidemark_core::telemetry::text;
 use tidemark_kafka_client::ClusterClient;
@@ -111,20 +113,22 @@ impl ObservedChange<'_> {
 }
 
 impl<C: ClusterClient> TopicCheck<'_, C> {
-    /// Why the first stopped group with such a commit blocks the change, with the command that ends that.
+    /// Has the first stopped group with such a commit block the change, with the command that ends that. A job that may be
+    /// running idle is only named.
     ///
     /// # Errors
     /// When a leader does not answer.
-    pub(super) async fn describe_stranded(
+    pub(super) async fn add_stranded(
         &self,
         counted: &[CountedReader],
         activities: &Activities,
         partitions: &[CheckedPartition<'_>],
-    ) -> Result<Option<String>, PlanError> {
+        facts: &mut Facts,
+    ) -> Result<(), PlanError> {
         let stranded = Vec::from_iter(partitions.iter().flat_map(|checked| &checked.stranded));
         let mut stopped = stranded.iter().find(|one| one.has_stopped).map(|one| &one.group);
         let undecided = BTreeSet::from_iter(stranded.iter().map(|one| &one.group));
-        for group in undecided.into_iter().take(MAX_UNDECIDED) {
+        for &group in undecided.iter().take(MAX_UNDECIDED) {
             if stopped.is_none()
                 && self
                     .has_stopped_elsewhere(counted, activities, partitions, group)
@@ -133,18 +137,36 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
                 stopped = Some(group);
             }
         }
-        let Some(group) = stopped else { return Ok(None) };
-        let of_group = stranded.iter().filter(|one| one.group == *group).take(MAX_NAMED);
-        let lines = String::from_iter(
-            of_group.map(|one| format!(" {},{},{}", self.observed.topic, one.partition, one.commit)),
-        );
-        Ok(Some(format!(
+        let ObservedChange { state, topic, .. } = *self.observed;
+        let lines = |group: &str| {
+            let of_group = stranded.iter().filter(|one| *one.group == *group).take(MAX_NAMED);
+            String::from_iter(of_group.map(|one| format!(" {topic},{},{}", one.partition, one.commit)))
+        };
+        let Some(group) = stopped else {
+            let is_job = |group: &&Arc<str>| {
+                state.groups.membership(ReaderKind::Group, group, topic) == Membership::Job
+            };
+            let jobs = undecided.into_iter().filter(is_job).take(MAX_UNDECIDED);
+            facts
+                .readers
+                .remarks
+                .warnings
+                .extend(jobs.map(|group| Warning::CommitAtMarker {
+                    group: group.to_string(),
+                    lines: lines(group),
+                }));
+            return Ok(());
+        };
+        let lines = lines(group);
+        let why = format!(
             "group {} has stopped, and has committed the offset of a transaction's marker that the change would \
              delete; its consumers could then skip unread records. Start it, or move its offsets past the markers, each a \
              line of a file for kafka-consumer-groups.sh --group {} --reset-offsets --execute --from-file:{lines}",
             text::name(group),
             text::shell_word(group)
-        )))
+        );
+        facts.unknown.push(UnknownFact::Because(Reason::SlowReader, why));
+        Ok(())
     }
 
     /// Whether a group has stopped before a record of a partition on which its commit is safe.

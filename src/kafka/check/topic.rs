@@ -3,11 +3,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt};
-use tidemark_core::contract::{DeclaredReader, ReaderKind, ReadersPolicy, Remedy, WhenNone};
-use tidemark_core::decision::{Facts, Unchecked, UnknownFact, for_forgotten_groups};
+use tidemark_core::contract::{DeclaredReader, ReadersPolicy, WhenNone};
+use tidemark_core::decision::{Facts, Unchecked, for_forgotten_groups};
 use tidemark_core::min_age::{AgeLimits, MinAgeBreach};
 use tidemark_core::positions::SkippedOffsets;
-use tidemark_core::reason::Reason;
 use tidemark_core::retention::{Activities, CountedReader, Reader, counted_readers, has_known_reader};
 use tidemark_core::telemetry::defences::Defence;
 use tidemark_kafka_client::{ClusterClient, ClusterError, TopicMetadata};
@@ -145,24 +144,19 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         let absent = self.add_absent_group(prover, (&counted, activities), &partitions, &mut facts.readers);
         Box::pin(absent).await?;
         if facts.readers.impact.losses.is_empty() {
-            let why = Box::pin(self.describe_stranded(&counted, activities, &partitions)).await?;
-            facts
-                .unknown
-                .extend(why.map(|why| UnknownFact::Because(Reason::SlowReader, why)));
+            Box::pin(self.add_stranded(&counted, activities, &partitions, &mut facts)).await?;
         }
-        let (topic, found) = (self.observed.topic, &mut facts.readers);
-        for risk in &mut found.impact.at_risk {
-            risk.has_skipped =
-                risk.kind == ReaderKind::Group && state.has_skipped(topic, &risk.name, risk.partition);
-        }
-        let skipped = found
-            .listed
-            .iter()
-            .find_map(|reader| SkippedOffsets::describe(state.skipped(topic), topic, &reader.name, policy));
+        let topic = self.observed.topic;
         let never_committed = state.never_committed(topic);
         let restore = for_forgotten_groups(&facts, |group| never_committed.contains(group));
-        let remedies = &mut facts.readers.remarks.remedies;
-        remedies.extend(restore.into_iter().chain(skipped.map(Remedy::Other)));
+        let found = &mut facts.readers;
+        let go_back = SkippedOffsets::explain(
+            state.skipped(topic),
+            (topic, policy),
+            &mut found.impact.at_risk,
+            &found.listed,
+        );
+        found.remarks.remedies.extend(restore.into_iter().chain(go_back));
         if let Some(quota) = self.client.fetch_quota() {
             facts.unchecked.push(Unchecked::Caveat(format!(
                 "Figures may be wider bounds than usual: {quota}"

@@ -144,18 +144,18 @@ impl DeclaredTopics {
 
     /// What an edit of the resource that declares a topic has to fit.
     pub fn spec(&self, topic: &str, record: &TopicRecord) -> DeclaredSpec {
-        if record.owner().is_none() {
-            let admitted = self
-                .watched
-                .lock()
-                .get(topic)
-                .and_then(|watched| watched.admitted.clone());
-            return DeclaredSpec::new(&record.policy, (&admitted.unwrap_or_default(), &[]), None);
-        }
-        let applied = (&*record.remembered.applied, &[][..]);
+        let spec = if record.owner().is_some() {
+            let applied = (&*record.remembered.applied, &[][..]);
+            DeclaredSpec::new(&record.policy, applied, record.change.pending())
+        } else {
+            let watched = self.watched.lock();
+            let admitted = watched.get(topic).and_then(|watched| watched.admitted.clone());
+            DeclaredSpec::new(&record.policy, (&admitted.unwrap_or_default(), &[]), None)
+        };
         DeclaredSpec {
             spent_acceptances: record.remembered.acceptances.spent.clone(),
-            ..DeclaredSpec::new(&record.policy, applied, record.change.pending())
+            trim_read_for_ms: self.trim(topic, record).and_then(|trim| trim.read_for_ms),
+            ..spec
         }
     }
 

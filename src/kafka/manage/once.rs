@@ -38,7 +38,7 @@ use tidemark_kafka_client::{BatchingClient, ClusterClient};
 use crate::edits::{apply_edit, edits};
 use crate::observe::snapshot::POLL_INTERVAL;
 use crate::register::Register;
-use crate::register::replacement::ManifestRules;
+use crate::register::replacement::{ManifestRules, SpentAcceptance};
 use crate::topic::record::TopicRecord;
 use crate::topic::store::TopicRecords;
 use crate::write::error::confirm_cluster;
@@ -102,15 +102,38 @@ impl OneChange<'_> {
         after
     }
 
-    /// The verdict that blocks it, if the topic with this id and these overrides is not what was planned on.
+    /// The verdict that blocks it, if the topic with this id and these overrides is not what was planned on. A value that
+    /// another client has set as desired is no obstacle.
     pub fn outdated_by(&self, topic_id: &str, present: &Overrides) -> Option<Verdict> {
-        let change = describe_edited(&self.edits(), self.former, present);
+        let mut edits = self.edits();
+        edits.retain(|edit| present.get(&edit.name) != edit.value.as_ref());
+        let change = describe_edited(&edits, self.former, present);
         let changed = || self.overtaken(Reason::Conflict, &format!("changed {change}"));
         self.replaced_by(topic_id)
             .or_else(|| (!change.is_empty()).then(changed))
     }
 
-    /// The same by the id alone, which is empty where there is no topic.
+    /// The verdict on its creation, if another client has created the topic with these partitions and overrides.
+    pub fn created_by_another(&self, partitions: usize, present: &Overrides) -> Verdict {
+        let desired = self.desired;
+        let has_partitions = desired
+            .partitions
+            .is_none_or(|count| usize::try_from(count) == Ok(partitions));
+        if has_partitions
+            && desired
+                .config
+                .iter()
+                .all(|(key, value)| present.get(key) == Some(value))
+        {
+            return Verdict::unchanged(format!(
+                "{}: another client has created it as declared",
+                self.topic
+            ));
+        }
+        self.overtaken(Reason::Conflict, "created the topic")
+    }
+
+    /// The verdict that blocks it by the id of the topic alone, which is empty where there is none.
     pub fn replaced_by(&self, topic_id: &str) -> Option<Verdict> {
         let (reason, what) = match (self.topic_id, topic_id) {
             (planned, found) if planned == found => return None,
@@ -153,6 +176,7 @@ pub struct OnceManager<C> {
     retried: RetriedRollbacks,
     /// Only for what it writes there. Its checks go by the rules that their plans had.
     register: Register,
+    spending: tokio::sync::Mutex<()>,
 }
 
 impl<C: ClusterClient> OnceManager<C> {
@@ -172,6 +196,7 @@ impl<C: ClusterClient> OnceManager<C> {
             storage,
             retried,
             register: Register::default(),
+            spending: tokio::sync::Mutex::default(),
         }
     }
 
@@ -215,6 +240,15 @@ impl<C: ClusterClient> OnceManager<C> {
     /// A manifest has rules, and the register or its topic cannot be read.
     pub async fn edit_for(&self, manifests: &[ManifestRules]) -> Result<RegisterEdit, StorageError> {
         rules::edit_for(self.storage.cluster(), &self.register, manifests).await
+    }
+
+    /// Records in the register that these acceptances are spent. Their topics exist.
+    ///
+    /// # Errors
+    /// The register cannot be read, created or written.
+    pub async fn spend(&self, acceptances: &[SpentAcceptance]) -> Result<(), StorageError> {
+        let _one_at_a_time = self.spending.lock().await;
+        rules::spend(self.storage.cluster(), &self.register, acceptances).await
     }
 
     /// The entries under the name of a topic, also those of a former topic of that name.

@@ -221,7 +221,8 @@ impl Manager {
         self.cluster.mode.identify(self.cluster.client(), &state).await?;
         self.cluster.forget_poll(topic);
         self.cluster.take_verdict(topic);
-        let acceptances = &record.remembered.acceptances;
+        let acceptances = &mut record.remembered.acceptances;
+        acceptances.add_spent(state.published.spent_acceptances(topic));
         let is_guarded_alike = record.policy.readers == desired.readers
             && acceptances.is_declared_as(desired.accept_loss.as_deref());
         let repeated = record

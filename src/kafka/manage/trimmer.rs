@@ -396,7 +396,7 @@ fn add_candidates(
         return round;
     };
     let limits = readers.trimmed.limits(settings, now.wall_ms);
-    let headroom_ms = readers.trimmed.headroom_ms(settings);
+    let window_ms = readers.trimmed.window_ms(settings);
     for (partition, log) in readers.logs() {
         let log = match log {
             Ok(log) if log.log_start < log.high_watermark => log,
@@ -409,7 +409,7 @@ fn add_candidates(
                 continue;
             }
         };
-        let read_to = memory.read_to(partition, headroom_ms, now).unwrap_or_else(|| {
+        let read_to = memory.read_to(partition, window_ms, now).unwrap_or_else(|| {
             round.waiting.insert(partition);
             readers.least(partition, log.high_watermark)
         });

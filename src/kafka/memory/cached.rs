@@ -3,7 +3,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tidemark_core::contract::{ReaderKind, ReadersPolicy, TopicPolicy};
-use tidemark_core::positions::{SkippedOffsets, UncommittedReaders};
+use tidemark_core::positions::{Departure, SkippedOffsets, UncommittedReaders};
 use tidemark_core::retention::Reader;
 use tidemark_log::fs::checkpoints::format_id;
 
@@ -21,6 +21,7 @@ pub(crate) struct CachedReaders {
     pub positions: Arc<LastPositions>,
     pub uncommitted: UncommittedReaders,
     pub skipped: Vec<SkippedOffsets>,
+    pub departures: Vec<Departure>,
     pub mirrors: GoneMirrors,
     /// The policy by which the positions are read.
     pub policy: Arc<TopicPolicy>,
@@ -88,6 +89,12 @@ impl CachedReaders {
             .groups
             .skipped
             .extend((!skipped.is_empty()).then(|| (Arc::clone(topic), skipped)));
+        if !self.departures.is_empty() {
+            state
+                .groups
+                .departures
+                .insert(Arc::clone(topic), self.departures.clone());
+        }
     }
 }
 

@@ -11,17 +11,17 @@ pub(crate) mod published;
 pub(crate) mod purges;
 mod reported;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 use tidemark_core::contract::{EventKind, ReaderKind, ReadersPolicy, TopicPolicy};
 use tidemark_core::positions::{
-    LostOffsets, SkippedOffsets, UncommittedReader, UncommittedReaders, outlasts_its_offsets,
+    Departures, LostOffsets, SkippedOffsets, UncommittedReader, UncommittedReaders, outlasts_its_offsets,
     released_with_positions,
 };
 use tidemark_core::remembered::{LogEnds, Remembered};
-use tidemark_core::retention::{LastPosition, Reader, Reading, VanishedGroup};
+use tidemark_core::retention::{LastPosition, Membership, Reader, Reading, VanishedGroup};
 use tidemark_core::survey::{ReaderLoss, StoppedAt, Survey, TopicSurvey};
 use tidemark_core::units::{DAY_MS, MINUTE_MS};
 use tidemark_kafka_client::TopicMetadata;
@@ -84,6 +84,7 @@ pub struct TopicMemory {
     positions: Arc<LastPositions>,
     uncommitted: UncommittedReaders,
     skipped: Vec<SkippedOffsets>,
+    departures: Departures,
     mirrors: GoneMirrors,
     /// By name, when a reader last blocked a change, ms.
     blockers: BTreeMap<String, i64>,
@@ -198,6 +199,7 @@ impl TopicMemory {
             memory.positions = Arc::clone(&known.positions);
             memory.uncommitted = known.uncommitted.clone();
             memory.skipped = known.skipped.clone();
+            memory.departures = known.departures.clone();
         }
         memory.restore(stored, policy);
         memory
@@ -217,6 +219,9 @@ impl TopicMemory {
                 if !self.skipped.contains(one) {
                     self.skipped.push(one.clone());
                 }
+            }
+            if self.departures.is_empty() {
+                self.departures = Departures::restored(stored.departures.clone());
             }
             if !stored.log_ends.is_empty() {
                 self.arrivals = Arrivals(stored.log_ends.clone());
@@ -370,6 +375,12 @@ impl TopicMemory {
         let log = |partition| state.offsets(topic, partition);
         self.mirrors.remember(&mut self.uncommitted, &readers, log);
         self.follow_uncommitted(&readers, policy, poll.ended_ms);
+        let is_live =
+            |group: &Reader| state.groups.membership(group.kind, &group.name, topic) == Membership::Live;
+        let is_remembered = |group: &str| self.uncommitted.contains(ReaderKind::Group, group);
+        let log_end = |partition| Some(log(partition)?.end);
+        self.departures
+            .observe(&readers, (is_live, is_remembered), log_end, poll.ended_ms);
         // A survey reports the losses of a mirror that runs.
         let is_reported = |name: &str| {
             let kind = ReaderKind::Mirror;
@@ -427,18 +438,28 @@ impl TopicMemory {
             .collect();
     }
 
-    /// Notes and reports the gone groups that have come back at the end of a log.
+    /// Notes and reports the groups that have gone on at the end of a log.
     fn follow_skipped(&mut self, poll: PolledPositions<'_>, news: &mut TopicNews) {
-        let [kept, mut new] = self.positions.skipped_in(&self.skipped, poll);
+        let (positions, markers) = (&self.positions, &self.logs.markers);
+        let [kept, mut new] = positions.skipped_in(&self.skipped, poll);
+        let was_overtaken = |one: &SkippedOffsets| positions.has_commit(&one.group, one.partition);
         new.retain(|one| {
-            self.logs
-                .markers
-                .leave_records_in(one.partition, &(one.next..self.positions.last_end(one.partition)))
+            // A group that runs is past the marker at its commit.
+            let lost = positions
+                .least_next(&one.group, one.partition, poll.policy)
+                .unwrap_or(0)..one.next;
+            markers.leave_records_in(one.partition, &(one.next..positions.last_end(one.partition)))
+                && (!was_overtaken(one) || markers.leave_records_in(one.partition, &lost))
         });
-        for group in BTreeSet::from_iter(new.iter().map(|one| &one.group)) {
+        for (group, one) in BTreeMap::from_iter(new.iter().map(|one| (&one.group, one))) {
+            let kind = if was_overtaken(one) {
+                EventKind::HeadroomLow
+            } else {
+                EventKind::ReaderVanished
+            };
             let message = SkippedOffsets::describe(&new, poll.topic, group, poll.policy);
-            let event = |message| TopicEvent::of_reader(EventKind::ReaderVanished, group, message);
-            news.events.extend(message.map(event));
+            news.events
+                .extend(message.map(|message| TopicEvent::of_reader(kind, group, message)));
         }
         self.skipped = [kept, new].concat();
     }
@@ -613,6 +634,7 @@ impl TopicMemory {
             positions: Arc::clone(&self.positions),
             uncommitted: self.uncommitted.clone(),
             skipped: self.skipped.clone(),
+            departures: self.departures.left.clone(),
             mirrors: self.mirrors.clone(),
             policy: Arc::clone(policy),
             offsets_retention_ms: self.offsets_retention_ms,
@@ -676,7 +698,8 @@ impl TopicMemory {
         let is_empty = positions.is_empty()
             && log_ends.is_empty()
             && uncommitted.0.is_empty()
-            && self.skipped.is_empty();
+            && self.skipped.is_empty()
+            && self.departures.left.is_empty();
         let skipped = Vec::from_iter(self.skipped.iter().take(MAX_SKIPPED).cloned());
         let topic_id = (!is_empty).then(|| self.topic_id.clone());
         // What an earlier process has stored is no older than the last sighting in it.
@@ -705,6 +728,7 @@ impl TopicMemory {
             && !has_resumed
             && log_ends.is_empty() == stored.log_ends.is_empty()
             && skipped == stored.skipped
+            && self.departures.left == stored.departures
             && positions.have_only_advanced(stored)
             && uncommitted.have_only_advanced(&stored.uncommitted);
         let interval_ms = well_before_expiry(STORE_INTERVAL_MS, self.offsets_retention_ms);
@@ -720,6 +744,7 @@ impl TopicMemory {
             group_times: positions.times,
             uncommitted: uncommitted.0,
             skipped,
+            departures: self.departures.left.clone(),
             log_ends,
             ..stored.clone()
         }

@@ -441,6 +441,15 @@ impl LastPositions {
         Some(*position.next(reading(group, policy)).start())
     }
 
+    /// Whether the cluster had a commit of a group on a partition at the last poll.
+    pub(super) fn has_commit(&self, group: &str, partition: i32) -> bool {
+        let position = self
+            .groups
+            .get(group)
+            .and_then(|group| group.positions.get(&partition));
+        position.is_some_and(KnownPosition::is_present)
+    }
+
     /// The last log start that is known.
     pub(super) fn start(&self, partition: i32) -> i64 {
         self.starts.get(&partition).copied().unwrap_or(0)
@@ -475,6 +484,40 @@ impl LastPositions {
         unread.collect()
     }
 
+    /// What `group` may skip because its next record is deleted. A reader that purges behind its own commits seems to be
+    /// overtaken too, but was not behind for a whole poll.
+    fn unread_when_overtaken(
+        &self,
+        name: &str,
+        group: &GroupMemory,
+        poll: PolledPositions<'_>,
+    ) -> BTreeMap<i32, UnreadAtReturn> {
+        let logs = poll.logs.iter().filter(|_| !poll.topic.ends_with("-repartition"));
+        let unread = logs.filter_map(|(partition, log)| {
+            let position = group
+                .positions
+                .get(partition)
+                .filter(|position| position.is_present())?;
+            let (next, end) = (
+                *position.next(reading(name, poll.policy)).end(),
+                *self.ends.get(partition)?,
+            );
+            let former_end = self
+                .former_ends
+                .get(partition)
+                .map_or(end, |former| end.min(*former));
+            (next < log.log_start.min(former_end)).then_some((
+                *partition,
+                UnreadAtReturn {
+                    next,
+                    end,
+                    least_end: end,
+                },
+            ))
+        });
+        unread.collect()
+    }
+
     /// The part of that which a poll leaves open, because it has not `shown` a commit there.
     fn still_returning(&self, group: &GroupMemory, shown: Option<&Reader>) -> BTreeMap<i32, UnreadAtReturn> {
         let Some(shown) = shown else {
@@ -500,30 +543,37 @@ impl LastPositions {
         let counts = |one: &&SkippedOffsets| {
             one.counts(poll.readers, poll.policy, log_start(one.partition), poll.now_ms)
         };
-        let kept = Vec::from_iter(earlier.iter().filter(counts).cloned());
+        let mut kept = Vec::from_iter(earlier.iter().filter(counts).cloned());
         let mut new = Vec::new();
         for (name, shown) in groups_by_name(poll.readers) {
             let group = self.groups.get(name);
             let followed = group.filter(|group| group.is_followed(name, poll.policy));
-            for (partition, unread) in followed
-                .into_iter()
-                .flat_map(|group| self.unread_at_return(group))
-            {
+            let unread = followed.into_iter().flat_map(|group| {
+                let overtaken = self.unread_when_overtaken(name, group, poll);
+                self.unread_at_return(group).into_iter().chain(overtaken)
+            });
+            for (partition, unread) in unread {
                 let Some((_, offset)) = Sighting::from_commit(shown.position(partition).state) else {
                     continue;
                 };
                 let next = log_start(partition).max(unread.next);
                 let resumed = reading(name, poll.policy).next_offset(offset);
-                let is_known = kept
-                    .iter()
-                    .any(|one| one.partition == partition && *one.group == **name);
-                if next < unread.end.min(resumed) && unread.least_end <= resumed && !is_known {
-                    new.push(SkippedOffsets {
+                if unread.end.min(resumed) <= next || resumed < unread.least_end {
+                    continue;
+                }
+                let is_same = |one: &SkippedOffsets| one.partition == partition && *one.group == **name;
+                match kept.iter_mut().find(|one| is_same(one)) {
+                    Some(known) if known.end.is_some_and(|end| end <= unread.next) => {
+                        (known.at_ms, known.end) = (poll.now_ms, Some(resumed));
+                    }
+                    Some(_) => {}
+                    None => new.push(SkippedOffsets {
                         at_ms: poll.now_ms,
+                        end: Some(resumed),
                         group: name.to_string(),
                         next,
                         partition,
-                    });
+                    }),
                 }
             }
         }
@@ -544,7 +594,7 @@ fn reading(group: &str, policy: &ReadersPolicy) -> Reading {
     Reading::named(ReaderKind::Group, group, policy)
 }
 
-/// What a gone group had not read of a partition when it came back.
+/// What a group had not read of a partition when it came back, or was overtaken.
 #[derive(Debug, Clone, Copy)]
 struct UnreadAtReturn {
     next: i64,

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
 use tidemark_core::contract::ReaderKind;
-use tidemark_core::positions::{KnownPosition, SkippedOffsets};
+use tidemark_core::positions::{Departure, KnownPosition, SkippedOffsets};
 use tidemark_core::retention::{Advancing, Position, PositionState, Reader};
 use tidemark_core::sorted_map::SortedMap;
 use tidemark_core::state_topics::restores_table;
@@ -126,8 +126,10 @@ pub struct ClusterGroups {
     pub(crate) returned: BTreeMap<Arc<str>, BTreeSet<Arc<str>>>,
     /// By such a topic, the gone groups that only another process has seen.
     pub(crate) inherited: BTreeMap<Arc<str>, Vec<Arc<str>>>,
-    /// By such a topic, what groups that were gone may have skipped.
+    /// By such a topic, what groups may have skipped.
     pub(crate) skipped: BTreeMap<Arc<str>, Vec<SkippedOffsets>>,
+    /// By such a topic, the partitions that groups have left without a commit.
+    pub(crate) departures: BTreeMap<Arc<str>, Vec<Departure>>,
     /// The wall time by which gone and declared readers were located, ms.
     pub(crate) located_ms: i64,
     /// Why the list is not complete, if so: the first reason of each kind of request.

@@ -3,7 +3,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
-use tidemark_core::retention::{CountedPosition, CountedReader, Reading, Role, Unknown, counted_readers};
+use tidemark_core::positions::{Departure, SkippedOffsets};
+use tidemark_core::retention::{
+    CountedPosition, CountedReader, Membership, PositionState, Reading, Role, Unknown, counted_readers,
+};
 use tidemark_core::survey::{
     NoSafeValue, PartitionSurvey, PositionSurvey, ReaderSurvey, Survey, TopicSurvey, UnknownCause,
 };
@@ -48,6 +51,7 @@ pub fn topic(state: &ClusterState, name: &Arc<str>, policy: &ReadersPolicy) -> T
         ..state.marking_published(name, policy).into_owned()
     };
     let activities = state.activities(name);
+    let (departures, never_committed) = (state.departures(name), state.never_committed(name));
     let readers = counted_readers(state.readers(name), &nobody_ignored)
         .into_iter()
         .map(|counted| {
@@ -60,7 +64,23 @@ pub fn topic(state: &ClusterState, name: &Arc<str>, policy: &ReadersPolicy) -> T
             let positions = topic
                 .partitions
                 .iter()
-                .filter_map(|partition| position(&counted, partition))
+                .filter_map(|partition| {
+                    let mut position = position(&counted, partition)?;
+                    if let (ReaderKind::Group, Ok(offsets)) = (reader.kind, &partition.offsets) {
+                        let (number, log) = (partition.partition, offsets.log_start..offsets.high_watermark);
+                        position.skipped =
+                            SkippedOffsets::offsets(state.skipped(name), &reader.name, number, log.clone());
+                        if let Some(next) = Departure::next_offset(&departures, &reader.name, number, log)
+                            && (reader.position(number).state == PositionState::Assigned
+                                || (position.is_gone && never_committed.contains(&*reader.name)))
+                            && state.groups.membership(reader.kind, &reader.name, name) != Membership::Live
+                        {
+                            position.move_to(next, *offsets);
+                            (position.has_departed, position.unknown) = (true, Vec::new());
+                        }
+                    }
+                    Some(position)
+                })
                 .map(|mut position| {
                     position.activity = activity(position.partition);
                     let key = TopicPartition::new(name, position.partition);

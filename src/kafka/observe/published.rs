@@ -80,9 +80,14 @@ impl Published {
         resource.is_some_and(|resource| !resource.paused && resource.kind != ResourceKind::KafkaTopic)
     }
 
-    /// The acceptances of a loss that any writer has used up on a topic.
+    /// The acceptances of a loss that any writer has used up on a topic. No flag makes them new again.
     pub fn spent_acceptances(&self, topic: &str) -> Vec<String> {
-        let entries = self.of(topic).iter();
+        let topics = self
+            .topics
+            .get(topic)
+            .into_iter()
+            .chain(self.overridden.get(topic));
+        let entries = topics.flat_map(|topic| &topic.publications);
         Vec::from_iter(entries.flat_map(|one| one.entry.spec.spent_acceptances.iter().cloned()))
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidemark_core::contract::ReadersPolicy;
-use tidemark_core::positions::{SkippedOffsets, add_gone, recall_expired};
+use tidemark_core::positions::{Departure, SkippedOffsets, add_gone, recall_expired};
 use tidemark_core::retention::{PositionState, Reader, Reading};
 use tidemark_core::survey::OffsetSpan;
 use tidemark_kafka_client::{
@@ -260,6 +260,17 @@ impl ClusterState {
     /// The offsets of a topic that groups may have skipped.
     pub(crate) fn skipped(&self, topic: &str) -> &[SkippedOffsets] {
         self.groups.skipped.get(topic).map_or(&[], Vec::as_slice)
+    }
+
+    /// The partitions of a topic that groups have left without a commit, as this process or another has seen them.
+    pub(crate) fn departures(&self, topic: &str) -> Vec<Departure> {
+        let own = self.groups.departures.get(topic).into_iter().flatten();
+        let published = self
+            .published
+            .of(topic)
+            .iter()
+            .flat_map(|one| &one.entry.readers.departures);
+        own.chain(published).cloned().collect()
     }
 
     /// Whether a group may have skipped offsets of a partition.

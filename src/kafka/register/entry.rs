@@ -296,6 +296,7 @@ impl TopicEntry {
             self.required.len(),
             readers.uncommitted.len(),
             readers.skipped.len(),
+            readers.departures.len(),
             bounded.sum(),
         ];
         texts.all(|text| text.len() <= MAX_TEXT_BYTES)
@@ -349,6 +350,7 @@ impl TopicEntry {
             list(&readers.group_times),
             list(&readers.uncommitted),
             list(&readers.skipped),
+            list(&readers.departures),
             self.commits() * COMMIT_BYTES,
         ];
         own.into_iter()

@@ -25,7 +25,7 @@ use tokio::time::{Instant, sleep, timeout};
 use self::contents::Contents;
 use self::cursor::Cursor;
 pub use self::entry::TopicEntry;
-pub use self::replacement::ManifestRules;
+pub use self::replacement::{ManifestRules, SpentAcceptance};
 
 /// No poll waits longer for the register.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);

@@ -4,7 +4,7 @@
 //! manager has seen of readers is in no manifest, and stays until another manager has inherited it.
 use std::sync::Arc;
 
-use tidemark_core::contract::{Owner, ReadersPolicy};
+use tidemark_core::contract::{Acceptances, Owner, ReadersPolicy};
 use tidemark_core::survey::{ManagedBy, ResourceKind};
 
 use super::contents::ForeignEntry;
@@ -55,6 +55,57 @@ pub struct ManifestRules {
     pub is_applied: bool,
 }
 
+/// The acceptance of a loss by a manifest whose settings `tidemark apply` puts in force.
+#[derive(Debug, Clone)]
+pub struct SpentAcceptance {
+    pub topic: String,
+    pub owner: Owner,
+    pub text: String,
+}
+
+impl SpentAcceptance {
+    /// The record that adds it to the `entries` of the topic with this id, unless one has it. No rule changes by that.
+    pub(crate) fn record(&self, topic_id: &str, entries: &[ForeignEntry]) -> Option<RegisterRecord> {
+        let understood = || {
+            entries
+                .iter()
+                .filter_map(|found| Some((&found.key, found.entry.as_deref()?)))
+        };
+        if understood().any(|(_, entry)| entry.spec.spent_acceptances.contains(&self.text)) {
+            return None;
+        }
+        let key = key_of_command(&self.topic, &self.owner);
+        let former = understood().find_map(|(found, entry)| (*found == key).then(|| entry.clone()));
+        let mut entry =
+            former.unwrap_or_else(|| entry_of_command(topic_id, &self.owner, &ReadersPolicy::default()));
+        let mut acceptances = Acceptances {
+            open: Some(self.text.clone()),
+            spent: entry.spec.spent_acceptances,
+        };
+        acceptances.spend();
+        entry.spec.spent_acceptances = acceptances.spent;
+        Some((key, Some(entry.encoded())))
+    }
+}
+
+/// Every run for one resource has the same key, so runs side by side leave one entry too.
+fn key_of_command(topic: &str, owner: &Owner) -> Key {
+    let resource = format!("{}/{}", owner.namespace, owner.name);
+    let sum = crc_fast::checksum(crc_fast::CrcAlgorithm::Crc64Nvme, resource.as_bytes());
+    Key::entry(topic, &format!("apply-{sum:016x}"))
+}
+
+fn entry_of_command(topic_id: &str, owner: &Owner, rules: &ReadersPolicy) -> TopicEntry {
+    let resource = ManagedBy {
+        kind: ResourceKind::Manifest,
+        namespace: owner.namespace.clone(),
+        name: owner.name.clone(),
+        directory: None,
+        paused: true,
+    };
+    TopicEntry::of_rules(topic_id.to_owned(), COMMAND.to_owned(), resource, rules)
+}
+
 /// What has to be appended for one manifest.
 #[derive(Debug, Default)]
 pub(crate) struct Replacement {
@@ -65,24 +116,6 @@ pub(crate) struct Replacement {
 }
 
 impl ManifestRules {
-    /// Every run for one resource has the same key, so runs side by side leave one entry too.
-    fn key(&self) -> Key {
-        let resource = format!("{}/{}", self.owner.namespace, self.owner.name);
-        let sum = crc_fast::checksum(crc_fast::CrcAlgorithm::Crc64Nvme, resource.as_bytes());
-        Key::entry(&self.topic, &format!("apply-{sum:016x}"))
-    }
-
-    fn entry(&self, topic_id: &str) -> TopicEntry {
-        let resource = ManagedBy {
-            kind: ResourceKind::Manifest,
-            namespace: self.owner.namespace.clone(),
-            name: self.owner.name.clone(),
-            directory: None,
-            paused: true,
-        };
-        TopicEntry::of_rules(topic_id.to_owned(), COMMAND.to_owned(), resource, &self.rules)
-    }
-
     /// What makes these the only rules of their resource among the `entries` of the topic with this id.
     pub(crate) fn replacement(&self, topic_id: &str, entries: &[ForeignEntry]) -> Replacement {
         let mut replaced = Replaced::among(entries, (&self.owner.namespace, &self.owner.name));
@@ -108,8 +141,12 @@ impl ManifestRules {
                 }
                 former => {
                     replaced.extend(former);
-                    replaced.retain(|former| former.key != self.key());
-                    Some((self.key(), Some(self.entry(topic_id).encoded())))
+                    let key = key_of_command(&self.topic, &self.owner);
+                    replaced.retain(|former| former.key != key);
+                    Some((
+                        key,
+                        Some(entry_of_command(topic_id, &self.owner, &self.rules).encoded()),
+                    ))
                 }
             });
         }

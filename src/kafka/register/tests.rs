@@ -92,7 +92,7 @@ async fn lowering(
 fn trims_to(state: &ClusterState) -> i64 {
     let (topic, own) = (Arc::from("orders"), policy());
     let readers = state.protection(&topic, &own, None).policy.into_owned();
-    let trimmed = TrimmedTopic::new(TrimPolicy { older_than_ms: 0 }, readers);
+    let trimmed = TrimmedTopic::new(TrimPolicy::older_than(0), readers);
     TrimReaders::new(state, &topic, &trimmed).least(0, 10)
 }
 
@@ -286,7 +286,7 @@ async fn what_cannot_be_read_blocks_unless_it_is_denied_absent_or_was_read_befor
         assert_eq!(trims_to(&polled.1), if blocks { 0 } else { 10 });
         let (topic, trimmed) = (
             Arc::from("orders"),
-            TrimmedTopic::new(TrimPolicy { older_than_ms: 0 }, policy()),
+            TrimmedTopic::new(TrimPolicy::older_than(0), policy()),
         );
         assert_eq!(
             TrimReaders::new(&polled.1, &topic, &trimmed)

@@ -5,14 +5,11 @@ use std::sync::Arc;
 use futures::StreamExt as _;
 use tidemark_core::contract::{DesiredTopic, OnLoss, Outcome, ReaderKind, ReadersPolicy};
 use tidemark_core::keys::RETENTION_MS;
-use tidemark_core::positions::SkippedOffsets;
 use tidemark_core::retention::{Activity, STOPPED_MARGIN_MS};
 use tidemark_core::survey::{
     NoSafeValue, PartitionSurvey, PositionSurvey, RetentionAdvice, Survey, TopicSurvey, TrimAdvice,
     safe_retention_ms,
 };
-use tidemark_core::telemetry::text;
-use tidemark_core::units::show_duration_ms;
 use tidemark_kafka_client::{Answers, ClusterClient, ClusterError, ListedOffset, OffsetAt, TopicPartition};
 
 use super::cut_off;
@@ -44,17 +41,6 @@ pub(crate) fn lowest_safe_ms(
         return Err(NoSafeValue::OnlyCompacted);
     }
     let lowest_ms = safe_retention_ms(topic, policy, policy.headroom_ms.unwrap_or(settings.headroom_ms))?;
-    // The survey has the commit of such a group, and so knows no age of the records that the guard waits for.
-    let mut skipped = state.skipped(&topic.name).iter();
-    if let Some(skipped) = skipped.find(|one| !policy.ignores(&one.group)) {
-        return Err(NoSafeValue::Unknown(format!(
-            "group {}, partition {}: it may have skipped records from offset {}, and changes wait for those for {} after its return",
-            text::name(&skipped.group),
-            skipped.partition,
-            skipped.next,
-            show_duration_ms(SkippedOffsets::COUNT_FOR_MS)
-        )));
-    }
     let brokers = state.metadata(&topic.name).map(|metadata| metadata.brokers());
     if let Some(down) = brokers.iter().flatten().find(|id| !state.cluster.is_up(**id)) {
         return Err(NoSafeValue::Unknown(format!(

@@ -1,5 +1,5 @@
 //! What is remembered of a trimmed topic from poll to poll. None of it is stored: after a start, trim waits for
-//! one headroom.
+//! one window.
 
 use tidemark_core::contract::{NotApplied, ObservedTrim, ReadersPolicy, TrimPolicy};
 use tidemark_core::reason::Reason;
@@ -132,9 +132,9 @@ impl TrimMemory {
 
     /// Notes the positions of a poll. One that may lack a reader, or a log, can only lower what counts.
     pub fn observe(&mut self, readers: &TrimReaders<'_>, now: TrimTime) {
-        // While the headroom is unknown nothing expires.
+        // While the window is unknown nothing expires.
         let settings = self.known_settings();
-        let headroom_ms = settings.map_or(i64::MAX, |settings| readers.trimmed.headroom_ms(settings));
+        let window_ms = settings.map_or(i64::MAX, |settings| readers.trimmed.window_ms(settings));
         let is_complete = readers.incomplete().is_none();
         let logs = readers.logs();
         let ends: Option<Vec<i64>> = logs
@@ -150,7 +150,7 @@ impl TrimMemory {
             };
             memory
                 .window
-                .observe(now.monotonic_ms, Some(memory.least), headroom_ms);
+                .observe(now.monotonic_ms, Some(memory.least), window_ms);
         }
         if let Some(offsets) = ends {
             let ends = LogEnds {
@@ -163,12 +163,12 @@ impl TrimMemory {
         self.polls += 1;
     }
 
-    /// The position that counts on a partition; `None` for one headroom after the first poll. That poll never
+    /// The position that counts on a partition; `None` for one window after the first poll. That poll never
     /// counts by itself: it may have begun before an edit.
-    pub fn read_to(&self, partition: i32, headroom_ms: i64, now: TrimTime) -> Option<i64> {
+    pub fn read_to(&self, partition: i32, window_ms: i64, now: TrimTime) -> Option<i64> {
         let window = &self.partitions.get(&partition)?.window;
         window
-            .least(now.monotonic_ms, headroom_ms)
+            .least(now.monotonic_ms, window_ms)
             .filter(|_| self.polls > 1)
     }
 
@@ -184,10 +184,10 @@ impl TrimMemory {
     pub fn begin_round(&mut self, trimmed: &TrimmedTopic, is_obstructed: bool, now: TrimTime) {
         let settings = self.known_settings();
         let interval_ms = settings.map_or(CHECK_INTERVAL_MS, TopicAgeSettings::check_interval_ms);
-        let headroom_ms = settings.map_or(0, |settings| trimmed.headroom_ms(settings));
+        let window_ms = settings.map_or(0, |settings| trimmed.window_ms(settings));
         let windows = self.partitions.values().map(|partition| &partition.window);
         let wait_ms = windows
-            .map(|window| window.wait_ms(now.monotonic_ms, headroom_ms))
+            .map(|window| window.wait_ms(now.monotonic_ms, window_ms))
             .min();
         let wait_ms = wait_ms.filter(|ms| *ms > 0 || self.polls <= 1);
         let is_whole =
@@ -253,7 +253,7 @@ impl TrimMemory {
             }
         }
         if let Some(settings) = self.known_settings().filter(|_| self.waiting_until_ms.is_some()) {
-            report.waits_for(trimmed.headroom_ms(settings));
+            report.waits_for(trimmed.window_ms(settings));
         }
         report
     }

@@ -126,7 +126,8 @@ impl TrimmedTopic {
         topic: &Arc<str>,
         located: Option<&Result<Vec<Reader>, ClusterError>>,
     ) -> Vec<Reader> {
-        let mut readers = state.discovered_readers_under(topic, &self.readers);
+        let readers = state.discovered_readers_under(topic, &self.readers);
+        let mut readers = state.before_skips(readers, topic, &self.readers);
         for (alias, partition) in state.mirrors.unproven(topic, &self.readers) {
             let is_it = |reader: &&mut Reader| reader.kind == ReaderKind::Mirror && *reader.name == *alias;
             let mirror = readers.iter_mut().find(is_it);
@@ -142,13 +143,17 @@ impl TrimmedTopic {
         readers
     }
 
-    pub(crate) fn headroom_ms(&self, settings: &TopicAgeSettings) -> i64 {
+    fn headroom_ms(&self, settings: &TopicAgeSettings) -> i64 {
         let headroom_ms = self.readers.headroom_ms.unwrap_or(settings.headroom_ms);
         if Defence::Margin.is_removed() {
             0
         } else {
             headroom_ms.max(0)
         }
+    }
+
+    pub(crate) fn window_ms(&self, settings: &TopicAgeSettings) -> i64 {
+        self.policy.window_ms(self.headroom_ms(settings))
     }
 
     pub(crate) fn limits(&self, settings: &TopicAgeSettings, now_ms: i64) -> TrimLimits {

@@ -269,7 +269,9 @@ impl KafkaTopicWebhook {
                 return Reviewed::without_hold(verdict, cluster);
             }
             // No answer of a broker could block it.
-            if AcceptedLoss::of_deletion().is_on(&read.topic) && read.desired.readers.min_age_ms.is_none() {
+            if AcceptedLoss::of_deletion().is_open_on(&read.topic, &[])
+                && read.desired.readers.min_age_ms.is_none()
+            {
                 continue;
             }
             if let Some(verdict) = duplicates::deletion_verdict(object, others.iter().map(AsRef::as_ref)) {

@@ -15,7 +15,7 @@ use kube::core::admission::{
     AdmissionRequest, AdmissionResponse, AdmissionReview, ConvertAdmissionReviewError, Operation,
 };
 use serde::Deserialize;
-use tidemark_core::contract::{Outcome, Verdict};
+use tidemark_core::contract::{ACCEPT_LOSS_ANNOTATION, OnLoss, Outcome, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::StorageKind;
 use tidemark_core::storage::{Storage, StorageError};
@@ -233,6 +233,9 @@ async fn ask<S: Storage>(storage: &S, change: ManifestChange<'_>, namespaces: &[
         {
             Answer::paused().with_notes(&verdict.warnings)
         }
+        Ok(Ok(verdict)) if verdict.reason == Reason::LossAccepted => {
+            Answer::from(Ok(verdict)).with_notes(&[accepted_by(change)])
+        }
         Ok(verdict) => Answer::from(verdict),
         Err(_) => Answer::unchecked(&format!(
             "the {} did not answer within {} s",
@@ -241,6 +244,15 @@ async fn ask<S: Storage>(storage: &S, change: ManifestChange<'_>, namespaces: &[
         )),
     };
     answer.with_unenforced_access(unenforced_access)
+}
+
+/// What accepts the loss of a change. `onLoss` would go on doing so, and is named first.
+fn accepted_by(change: ManifestChange<'_>) -> String {
+    let (ManifestChange::Declared(topic, _) | ManifestChange::Deleted(topic)) = change;
+    match topic.spec.readers.as_ref().and_then(|readers| readers.on_loss) {
+        Some(OnLoss::Allow) => "spec.readers.onLoss accepts the loss".to_owned(),
+        _ => format!("the annotation {ACCEPT_LOSS_ANNOTATION} accepts the loss"),
+    }
 }
 
 async fn handle<S: Storage>(State(webhook): State<Arc<Webhook<S>>>, body: Body) -> Response {

@@ -96,12 +96,20 @@ impl ConnectedCluster {
         )
     }
 
-    /// The Topic with those defaults under its own values.
+    /// The Topic with those defaults under its own values. Under binding readers, trim goes by their headroom.
     pub fn with_defaults<'a>(&self, topic: &'a Topic) -> Cow<'a, Topic> {
-        match self.defaults_for(topic.topic_name()) {
+        let mut topic = match self.defaults_for(topic.topic_name()) {
             defaults if defaults == TopicDefaults::default() => Cow::Borrowed(topic),
             defaults => Cow::Owned(defaults.under(topic.clone())),
+        };
+        if self
+            .resource()
+            .binds_readers_in(topic.metadata.namespace.as_deref())
+            && let Some(trim) = &mut topic.to_mut().spec.trim
+        {
+            trim.read_for = None;
         }
+        topic
     }
 
     /// Gives each topic its owner after a start: the `recorded` one, else the oldest of its `topics`.

@@ -160,7 +160,7 @@ async fn still_denied(
             Ok(read) if tidemark_core::names::is_internal(read.topic.topic_name()) => {
                 denied.push((name, Reason::Unsupported));
             }
-            Ok(read) if AcceptedLoss::of_deletion().is_on(&read.topic) => {}
+            Ok(read) if AcceptedLoss::of_deletion().is_open_on(&read.topic, &[]) => {}
             Ok(read) => match duplicates::deletion_verdict(object, managed.iter().map(AsRef::as_ref)) {
                 Some(verdict) => denied.push((name, verdict.reason)),
                 None => to_check.push((name, read)),

@@ -302,7 +302,12 @@ pub(super) fn trim_and_max_age(
     let trim = spec.trim.as_ref().and_then(|trim| {
         let path = of_trim.key("olderThan");
         let older_than_ms = duration_ms(&trim.older_than, OLDER_THAN_MS, path.clone(), errors)?;
-        let policy = TrimPolicy { older_than_ms };
+        let read_for = trim.read_for.as_ref();
+        let policy = TrimPolicy {
+            older_than_ms,
+            read_for_ms: read_for
+                .and_then(|value| duration_ms(value, (0, i64::MAX), of_trim.key("readFor"), errors)),
+        };
         if let Some((partition, invalid)) = spec_rules::trim_conflict(policy, config, partitions) {
             let of = partition.map_or_else(String::new, |partition| format!(" of partition {partition}"));
             errors.add(|| match invalid {

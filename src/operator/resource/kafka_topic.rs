@@ -12,7 +12,7 @@ use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::text::shortened;
 use tidemark_core::{names, suggestions};
 
-use super::accepted_loss::ACCEPT_LOSS_ANNOTATION;
+use super::accepted_loss::{ACCEPT_LOSS_ANNOTATION, AcceptedLoss};
 use super::check;
 use super::contents::{InvalidResource, TopicKind};
 use super::desired::{self, Path, Violation, Violations};
@@ -158,6 +158,7 @@ pub(super) fn of_document(node: &Node, namespace: &str) -> Result<StrimziTopic, 
     let (namespace, name) = meta.key.unwrap_or_default();
     let uid = String::new();
     let desired = DesiredTopic {
+        accept_loss: AcceptedLoss::of_settings(&config).text_on(&topic),
         owner: Some(Owner { uid, namespace, name }),
         partitions: topic.spec.partitions,
         config,

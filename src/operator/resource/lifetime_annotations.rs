@@ -1,8 +1,8 @@
-//! `spec.trim.olderThan`, `spec.maxAge` and `spec.minAge` of a Topic as annotations of a KafkaTopic.
+//! `spec.trim`, `spec.maxAge` and `spec.minAge` of a Topic as annotations of a KafkaTopic.
 use tidemark_core::contract::TrimPolicy;
 use tidemark_core::settings::Overrides;
 use tidemark_core::suggestions;
-pub(crate) use tidemark_core::trim::TRIM_ANNOTATION;
+pub(crate) use tidemark_core::trim::{READ_FOR_ANNOTATION, TRIM_ANNOTATION};
 
 use super::accepted_loss::ACCEPT_LOSS_ANNOTATION;
 use super::desired::{self, Path, Violation, Violations};
@@ -22,8 +22,9 @@ pub(crate) const REMEMBERED_ANNOTATION: &str = "tidemark.dev/remembered";
 pub(crate) const MAX_AGE_STATUS_ANNOTATION: &str = "tidemark.dev/max-age-status";
 
 /// The annotations of which a misspelling is an error: it would protect nothing.
-const WRITTEN_BY_USERS: [&str; 5] = [
+const WRITTEN_BY_USERS: [&str; 6] = [
     TRIM_ANNOTATION,
+    READ_FOR_ANNOTATION,
     MIN_AGE_ANNOTATION,
     MAX_AGE_ANNOTATION,
     READERS_ANNOTATION,
@@ -49,6 +50,7 @@ pub(super) fn read(
     violations: &mut Violations,
 ) -> (Option<TrimPolicy>, Option<i64>) {
     let path = Path::of(&["metadata", "annotations"]);
+    let (mut older_than, mut read_for) = (None, None);
     for annotation in node.fields_at(&["metadata", "annotations"]) {
         let Some(meant) = meant(&annotation.name) else {
             continue;
@@ -60,17 +62,20 @@ pub(super) fn read(
             }
             _ if [READERS_ANNOTATION, ACCEPT_LOSS_ANNOTATION].contains(&meant) => {}
             None => violations.add(|| invalid("must be text, such as 3d; put a number in quotes".to_owned())),
-            Some(older_than) if meant == TRIM_ANNOTATION => spec.trim = Some(Trim { older_than }),
+            age if meant == TRIM_ANNOTATION => older_than = age,
+            time if meant == READ_FOR_ANNOTATION => read_for = time,
             min_age if meant == MIN_AGE_ANNOTATION => spec.min_age = min_age,
             max_age => spec.max_age = max_age,
         }
     }
+    spec.trim = older_than.map(|older_than| Trim { older_than, read_for });
     let mut of_spec = Violations::default();
     let declared = desired::trim_and_max_age(spec, "the annotation", config, &[], &mut of_spec);
     for mut violation in of_spec.listed {
-        let is_max_age = violation.path == Path::of(&["spec", "maxAge"]);
-        violation.path = path.key(if is_max_age {
+        violation.path = path.key(if violation.path == Path::of(&["spec", "maxAge"]) {
             MAX_AGE_ANNOTATION
+        } else if violation.path == Path::of(&["spec", "trim", "readFor"]) {
+            READ_FOR_ANNOTATION
         } else {
             TRIM_ANNOTATION
         });

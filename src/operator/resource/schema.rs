@@ -113,7 +113,7 @@ pub(crate) fn partition_config(_: &mut SchemaGenerator) -> Schema {
     })
 }
 
-/// `spec.readers.headroom`.
+/// `spec.readers.headroom` and `spec.trim.readFor`.
 pub fn headroom(_: &mut SchemaGenerator) -> Schema {
     Schema::from(whole_number(Unit::Ms, (0, i64::MAX)))
 }

@@ -200,6 +200,12 @@ pub struct Trim {
     /// milliseconds or with a unit: 3d. It must be below retention.ms.
     #[schemars(schema_with = "schema::older_than")]
     pub older_than: ConfigValue,
+    /// How long a record has to have been read before it is trimmed, so that a mistaken reset of offsets can be
+    /// undone; in milliseconds or with a unit: 10s. Trim also waits this long after a start or an edit. The default
+    /// is readers.headroom, which also holds under the bindReaders of a KafkaCluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::headroom")]
+    pub read_for: Option<ConfigValue>,
 }
 
 /// Settings of one partition.

@@ -22,6 +22,7 @@ pub fn topic(found: ObservedTopic) -> Topic {
         config: Some(config.collect()),
         trim: found.trim.as_ref().map(|trim| Trim {
             older_than: ConfigValue::Text(show_duration_ms(trim.older_than_ms)),
+            read_for: trim.read_for_ms.map(|ms| ConfigValue::Text(show_duration_ms(ms))),
         }),
         max_age: found
             .max_age

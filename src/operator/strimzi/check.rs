@@ -11,7 +11,7 @@ use crate::resource::desired::{self, Violation};
 use crate::resource::hold::HELD;
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::kafka_topic::{self, MANAGED_ANNOTATION, READERS_ANNOTATION, StrimziTopic};
-use crate::resource::lifetime_annotations::{MAX_AGE_ANNOTATION, TRIM_ANNOTATION};
+use crate::resource::lifetime_annotations::{MAX_AGE_ANNOTATION, READ_FOR_ANNOTATION, TRIM_ANNOTATION};
 use crate::resource::manifest::ValidationError;
 use crate::resource::reader_rules::TopicDefaults;
 use crate::resource::topic::Topic;
@@ -55,6 +55,14 @@ pub(crate) fn read(
     let namespace = object.namespace().unwrap_or_default();
     let mut read = kafka_topic::read(&api::json(object), &namespace).map_err(InvalidKafkaTopic::Fields)?;
     add_defaults(&mut read.topic, &mut read.desired.readers, cluster)?;
+    if let Some(trim) = read
+        .desired
+        .trim
+        .as_mut()
+        .filter(|_| cluster.binds_readers_in(Some(&namespace)))
+    {
+        trim.read_for_ms = None;
+    }
     if let Some(remembered) = reports::remembered(object) {
         read.remembered = remembered;
     } else if reports::has_unreadable_memory(object) {
@@ -116,7 +124,7 @@ pub(crate) fn read_for_deletion(
     if let Some(fields) = object.data.as_object_mut() {
         fields.remove(UNREADABLE);
     }
-    for name in [TRIM_ANNOTATION, MAX_AGE_ANNOTATION] {
+    for name in [TRIM_ANNOTATION, READ_FOR_ANNOTATION, MAX_AGE_ANNOTATION] {
         object.annotations_mut().remove(name);
     }
     let mut read = read(&object, cluster)?;

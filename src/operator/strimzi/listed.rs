@@ -82,6 +82,11 @@ impl ListedKafkaTopics {
             if conflict.is_none() {
                 if Pause::from_annotations(object.annotations()) == Pause::None {
                     watched.admitted = Some(read.desired.config.clone());
+                    if !is_unapplied(object) {
+                        let acceptances = &mut watched.remembered.acceptances;
+                        acceptances.declare(read.desired.accept_loss.as_deref());
+                        acceptances.spend();
+                    }
                 }
                 watched.policy.readers = read.desired.readers.clone();
                 applied.insert(topic);

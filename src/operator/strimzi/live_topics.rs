@@ -103,6 +103,7 @@ impl<'a> LiveTopics<'a> {
             earlier: EarlierManifest::Unknown,
             removes_others: true,
             applier: Applier::Other,
+            spent: &read.remembered.acceptances.spent,
         };
         let verdict = manifests::declared(&self.planner(), manifest).await;
         let verdict = verdict.map_err(|error| error.not_applied())?;

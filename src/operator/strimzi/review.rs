@@ -19,7 +19,7 @@ use crate::resource::kafka_topic::{
     CLUSTER_LABEL, MANAGED_ANNOTATION, PAUSE_ANNOTATION, READERS_ANNOTATION, StrimziHandling,
 };
 use crate::resource::lifetime_annotations::{
-    MAX_AGE_ANNOTATION, MIN_AGE_ANNOTATION, TRIM_ANNOTATION, is_misspelt,
+    MAX_AGE_ANNOTATION, MIN_AGE_ANNOTATION, READ_FOR_ANNOTATION, TRIM_ANNOTATION, is_misspelt,
 };
 use crate::resource::strimzi::is_managed;
 use crate::resource::strimzi_spec::{KafkaTopicScope, StrimziEffect};
@@ -28,12 +28,13 @@ const STRIMZI_FINALIZER: &str = "strimzi.io/topic-operator";
 
 /// The annotations on which an admission depends. The match condition in `deploy/strimzi/strimzi-webhook.yaml` has
 /// the same.
-const REVIEWED_ANNOTATIONS: [&str; 8] = [
+const REVIEWED_ANNOTATIONS: [&str; 9] = [
     MIN_AGE_ANNOTATION,
     PAUSE_ANNOTATION,
     MANAGED_ANNOTATION,
     READERS_ANNOTATION,
     TRIM_ANNOTATION,
+    READ_FOR_ANNOTATION,
     MAX_AGE_ANNOTATION,
     ACCEPT_LOSS_ANNOTATION,
     HELD,

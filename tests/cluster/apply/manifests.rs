@@ -1,8 +1,11 @@
 //! `tidemark apply -f` does what `tidemark plan -f` shows.
 use serde_json::Value;
+use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_kafka_client::ClusterClient as _;
+use tidemark_protocol::client::{Client, ClientRecord};
 
 use super::{DAY, Scene, commands};
+use crate::support::kafka::tool_on;
 use crate::support::wait::{TIMEOUT, until};
 
 const KAFKA: &str = "--kafka localhost:9092";
@@ -53,6 +56,93 @@ pub(super) fn are_applied_once(scene: &Scene, apply: &str) {
     deletes_no_topic(scene);
     applies_nothing_of_a_doubtful_directory(scene);
     trims_once(scene);
+    two_jobs_apply_one_directory(scene);
+    spends_an_acceptance(scene);
+}
+
+fn two_jobs_apply_one_directory(scene: &Scene) {
+    for (partitions, days) in [(1, 20), (3, 30)] {
+        for topic in ["a", "b", "c", "d"] {
+            scene.declare(
+                topic,
+                &format!("{{partitions: {partitions}, config: {{retention.ms: {days}d}}}}"),
+            );
+        }
+        let job = || scene.run(&format!("tidemark apply {KAFKA} -f topics --yes"), 0, "");
+        std::thread::scope(|scope| [scope.spawn(job), scope.spawn(job)].map(|job| job.join().unwrap()));
+        assert_eq!(
+            (scene.partitions("d"), scene.days("d")),
+            (Some(partitions), Some(days))
+        );
+    }
+    scene.shell.run("rm topics/?.yaml");
+}
+
+fn spends_an_acceptance(scene: &Scene) {
+    scene.fill("returns", &[("retention.ms", 20 * DAY)], 10 * DAY, 100);
+    scene.commit("returns", 300);
+    let declare = |value: &str| {
+        let manifest = format!(
+            "{{apiVersion: tidemark.dev/v1alpha1, kind: Topic, spec: {{config: {{retention.ms: 7d}}}}, \
+             metadata: {{name: returns, annotations: {{tidemark.dev/accept-loss: '{value}'}}}}}}"
+        );
+        std::fs::write(scene.shell.join("topics/returns.yaml"), manifest).unwrap();
+    };
+    declare("true");
+    scene.apply_as_planned("", 2, "does not fit: it lacks retention.ms=604800000");
+    declare("retention.ms=7d");
+    let acls = |edit: &str| {
+        let rule = [
+            "--force",
+            "--deny-principal",
+            "User:*",
+            "--operation",
+            "Write",
+            "--topic",
+            "__tidemark_rules",
+        ];
+        let everything = [
+            "--force",
+            "--allow-principal",
+            "User:*",
+            "--operation",
+            "All",
+            "--topic",
+            "__tidemark_rules",
+        ];
+        for rule in [rule, everything] {
+            tool_on(scene.kafka.bootstrap(), "org.apache.kafka.tools.AclCommand")
+                .arg(edit)
+                .args(rule)
+                .run();
+        }
+    };
+    acls("--add");
+    scene.run(
+        &format!("tidemark apply {KAFKA} -f topics/returns.yaml --yes --strict"),
+        1,
+        "cannot be recorded as spent",
+    );
+    assert_eq!(scene.days("returns"), Some(20));
+    acls("--remove");
+    let printed = scene.apply_as_planned("", 0, "returns: retention.ms=7d is in force");
+    assert!(printed.contains("skips to the end") && !printed.contains("cannot be recorded"));
+
+    scene.run(
+        &format!("tidemark apply {KAFKA} --topic returns --set retention.ms=20d --yes"),
+        0,
+        "in force",
+    );
+    let old = [ClientRecord::new(SystemClock::new().wall_ms() - 10 * DAY, "old")];
+    scene.runtime.block_on(async {
+        let mut wire = Client::connect(scene.kafka.bootstrap(), "test").await.unwrap();
+        wire.produce("returns", 0, &old).await.unwrap();
+    });
+    scene.apply_as_planned("", 2, "is spent");
+    assert_eq!(scene.days("returns"), Some(20));
+    declare("retention.ms=7d again=2");
+    scene.apply_as_planned("", 0, "returns: retention.ms=7d is in force");
+    scene.shell.run("rm topics/returns.yaml");
 }
 
 fn creates_grows_and_lowers(scene: &Scene, apply: &str) {

@@ -198,6 +198,7 @@ async fn commands_and_a_successor_know_what_a_manager_knows() {
     let lowering = "plan --topic jobs --set retention.ms=2d";
     site.prints(lowering, 2, "has published the last position of group archive");
     site.prints(&format!("{lowering} --ignore-group archive"), 0, "applies");
+    site.prints(lowering, 2, "plan its manifest with --file");
     site.prints("readers jobs", 0, "archive");
     a_spent_acceptance_lifts_no_plan(&site).await;
     assert!(running.stop().success());

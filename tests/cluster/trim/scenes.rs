@@ -259,7 +259,7 @@ pub async fn declared_readers_count_and_ignored_ones_do_not(peers: &Peers) {
     peers.commit("billing", "declared", 13).await;
     process.poll_after(1_000).await;
     let mut wanted = declare(2 * DAY);
-    wanted.trim = Some(TrimPolicy { older_than_ms: DAY });
+    wanted.trim = Some(TrimPolicy::older_than(DAY));
     let process = process.restart(peers.connect());
     process.apply("declared", &wanted).await;
     process.poll_after(DAY).await;

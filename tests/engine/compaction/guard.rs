@@ -122,7 +122,7 @@ async fn compacted_data_gets_no_limit_wherever_its_readers_are() {
         kept.clone().set("cleanup.policy", "compact,delete"),
         clamping.set("cleanup.policy", "delete"),
         kept.clone().unset("cleanup.policy"),
-        Desired::new().change(|desired| desired.trim = Some(TrimPolicy { older_than_ms: HOUR })),
+        Desired::new().change(|desired| desired.trim = Some(TrimPolicy::older_than(HOUR))),
     ] {
         let verdict = scene
             .apply_expecting("t", &desired, Outcome::Refused, "CompactedData")
@@ -162,8 +162,7 @@ async fn compacted_data_gets_no_limit_wherever_its_readers_are() {
 async fn a_table_stays_one_in_however_many_edits() {
     let mut scene = Scene::with(by_hand).await;
     let at_once = |desired: Desired| desired.readers(|readers| readers.headroom_ms = Some(0));
-    let trimmed =
-        at_once(Desired::new()).change(|desired| desired.trim = Some(TrimPolicy { older_than_ms: HOUR }));
+    let trimmed = at_once(Desired::new()).change(|desired| desired.trim = Some(TrimPolicy::older_than(HOUR)));
     five_days(&mut scene, "t", &compacted(), 10).await;
     for policy in ["compact,delete", "delete"] {
         let unlimited = at_once(compacted()).set("cleanup.policy", policy);

@@ -6,6 +6,7 @@ mod limits;
 mod offsets;
 mod producer;
 mod protocol;
+mod retention;
 mod storage;
 
 use producer::TestProducer;

@@ -20,7 +20,7 @@ use crate::scene::{DAY, Desired, HOUR, MINUTE, Scene, T};
 const HEADROOM: i64 = 5 * MINUTE;
 
 fn with_trim(desired: Desired, older_than_ms: i64) -> Desired {
-    desired.change(|topic| topic.trim = Some(TrimPolicy { older_than_ms }))
+    desired.change(|topic| topic.trim = Some(TrimPolicy::older_than(older_than_ms)))
 }
 
 /// `retention.ms: 30d` and `olderThan: 5d`.

@@ -322,6 +322,13 @@ fn annotations_steer_the_guard(strimzi: &Strimzi) {
             "{value}"
         );
     }
+
+    // Settings that have been in force spend their acceptance.
+    passes(strimzi, &with(MONTH, waiver, "retention.ms=2592000000"));
+    until("the acceptance to be spent", TIMEOUT, || {
+        let remembered = &strimzi.kafka_topic("clicks")["metadata"]["annotations"]["tidemark.dev/remembered"];
+        remembered.to_string().contains("retention.ms=2592000000")
+    });
     passes(strimzi, &retaining("clicks", MONTH));
 }
 

@@ -8,7 +8,8 @@ use crate::support::random::{Random, rounds};
 
 #[test]
 fn older_than_is_at_least_zero_and_below_the_retention() {
-    let check = |older_than_ms, retention_ms| validate(TrimPolicy { older_than_ms }, retention_ms, None);
+    let check =
+        |older_than_ms, retention_ms| validate(TrimPolicy::older_than(older_than_ms), retention_ms, None);
     assert_eq!(check(-1, None), Err(InvalidTrim::Negative(-1)));
     for (older_than, retention) in [(0, Some(1)), (DAY, Some(-1)), (i64::MAX, None)] {
         assert_eq!(check(older_than, retention), Ok(()));
@@ -19,7 +20,7 @@ fn older_than_is_at_least_zero_and_below_the_retention() {
     );
     for policy in ["compact", "compact,delete", ""] {
         let policy: CleanupPolicy = policy.parse().unwrap();
-        let checked = validate(TrimPolicy { older_than_ms: 0 }, None, Some(policy));
+        let checked = validate(TrimPolicy::older_than(0), None, Some(policy));
         assert_eq!(checked, Err(InvalidTrim::CleanupPolicy));
     }
 }

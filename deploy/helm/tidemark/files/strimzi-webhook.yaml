@@ -45,7 +45,7 @@ webhooks:
           request.operation != 'UPDATE' || object.?spec != oldObject.?spec
           || object.metadata.?labels[?'strimzi.io/cluster'] != oldObject.metadata.?labels[?'strimzi.io/cluster']
           || ['strimzi.io/pause-reconciliation', 'strimzi.io/managed', 'tidemark.dev/readers', 'tidemark.dev/accept-loss', 'tidemark.dev/held',
-          'tidemark.dev/trim-older-than', 'tidemark.dev/max-age', 'tidemark.dev/min-age']
+          'tidemark.dev/trim-older-than', 'tidemark.dev/trim-read-for', 'tidemark.dev/max-age', 'tidemark.dev/min-age']
           .exists(name, object.metadata.?annotations[?name] != oldObject.metadata.?annotations[?name])
           || object.metadata.?annotations.orValue({}).exists(name, name.startsWith('tidemark.') && !oldObject.metadata.?annotations[?name].hasValue()
           && !(name in ['tidemark.dev/verdict', 'tidemark.dev/remembered', 'tidemark.dev/trim-status', 'tidemark.dev/max-age-status',

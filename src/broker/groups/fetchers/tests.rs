@@ -35,6 +35,7 @@ fn fetch(fetchers: &Fetchers, client: &ClientIdentity, partition: i32, offset: i
         topic_id: TOPIC,
         partition,
         offset,
+        log_start: 0,
     };
     let moved = fetchers.fetched(client, &[position], at(ms));
     moved.map_or(0, |(_, moved)| moved.len())

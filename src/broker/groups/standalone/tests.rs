@@ -7,6 +7,7 @@ fn fetch(node: &Node, client: &ClientIdentity, partition: i32, offset: i64) {
         topic_id: ORDERS,
         partition,
         offset,
+        log_start: 0,
     };
     node.positions.fetched(client, &[position]);
 }

@@ -157,8 +157,15 @@ impl Applier for EngineApplier {
             Ok(found) => found,
             Err(error) => return ChangeEnd::Failed(error),
         };
-        if let Some(verdict) = found.and_then(|found| one.change().replaced_by(&found.id)) {
-            return decided(verdict);
+        if let Some(found) = found {
+            let present = found.as_desired_without_clamp();
+            let is_alike = |own: &DesiredTopic| (&own.readers, own.trim) == (&present.readers, present.trim);
+            return decided(match one.change().replaced_by(&found.id) {
+                Some(blocked) if !is_alike(&one.plan.desired) => blocked,
+                _ => one
+                    .change()
+                    .created_by_another(found.partitions.len(), &present.config),
+            });
         }
         match self.patient.apply(one.topic(), &one.plan.desired).await {
             Ok(verdict) => decided(verdict),

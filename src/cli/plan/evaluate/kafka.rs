@@ -8,6 +8,7 @@ use tidemark_core::contract::{DesiredTopic, Outcome, TopicPolicy, Verdict};
 use tidemark_core::keys::TopicKey;
 use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules;
+use tidemark_core::survey::ManagedBy;
 use tidemark_core::telemetry::clock::{Clock, SystemClock};
 use tidemark_kafka::planned::{
     AdvanceWatch, Applier, KnownSpec, TopicPlanner, WatchProgress, is_missing, replicas,
@@ -162,6 +163,7 @@ impl<C: ClusterClient> Planner for ClusterPlanner<'_, C> {
             now: version(&declared),
             earlier,
             removes_others: declared.origin == Origin::KafkaTopic,
+            spent: &[],
             applier: match declared.origin {
                 Origin::Topic => self.applier,
                 Origin::KafkaTopic | Origin::Terraform(_) => Applier::Other,
@@ -256,6 +258,12 @@ impl<C: ClusterClient> SettingsPlanner for ClusterPlanner<'_, C> {
             .metadata(topic)
             .map(TopicMetadata::brokers)
             .unwrap_or_default()
+    }
+
+    /// `tidemark apply` has its own answer to such a topic.
+    fn manager_of(&self, topic: &str) -> Option<&ManagedBy> {
+        let resource = &self.state.published.manager(topic)?.resource;
+        (self.applier != Applier::Command && !resource.paused).then_some(resource)
     }
 
     async fn in_force(&self, topic: &str) -> anyhow::Result<Option<DesiredTopic>> {

@@ -10,7 +10,7 @@ use tidemark_core::names::matches;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
-use tidemark_core::survey::TopicSurvey;
+use tidemark_core::survey::{ManagedBy, TopicSurvey};
 use tidemark_core::telemetry::text;
 use tidemark_core::units::parse_duration_ms;
 use tidemark_operator::resource::accepted_loss::AcceptedLoss;
@@ -63,6 +63,11 @@ pub trait SettingsPlanner {
     /// The brokers that hold a replica of a topic.
     fn brokers_of(&self, _topic: &str) -> BTreeSet<i32> {
         BTreeSet::new()
+    }
+
+    /// The resource that manages a topic, where a plan of single settings does not go by its readers.
+    fn manager_of(&self, _topic: &str) -> Option<&ManagedBy> {
+        None
     }
 
     /// The desired state that leaves a topic as it is; `None` if there is no such topic.
@@ -226,6 +231,12 @@ impl SettingsFlags {
                 verdict => verdict.with_context(|| format!("plan {topic}"))?,
             };
             readers.offer_with_file(topic, &change, &mut verdict);
+            if let Some(resource) = planner.manager_of(topic).filter(|_| !verdict.changes.is_empty()) {
+                verdict.add_warning(format!(
+                    "{resource} manages the topic, and may ignore readers or accept a loss; plan its manifest with --file \
+                     instead"
+                ));
+            }
             let is_trim_asked = matches!(settings.trim, AskedTrim::On(_));
             // A pattern can match more than was meant.
             let state = TopicSurvey::new(topic).looks_like_state();
@@ -255,7 +266,7 @@ impl SettingsFlags {
                 (TRIM_KEY, _) => {
                     let older_than_ms = parse_duration_ms(value)
                         .map_err(|why| anyhow!("--set {TRIM_KEY}: {} {why}", text::shortened(value)))?;
-                    asked.trim = AskedTrim::On(TrimPolicy { older_than_ms });
+                    asked.trim = AskedTrim::On(TrimPolicy::older_than(older_than_ms));
                     continue;
                 }
                 _ if key.to_ascii_lowercase().starts_with("trim.") => {

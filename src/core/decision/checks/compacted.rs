@@ -1,4 +1,5 @@
 //! A log that keeps the latest value of every key gets its first limit only with `onLoss: Allow`.
+use super::readers::wording::why_accepted;
 use crate::contract::{OnLoss, Outcome, Remedy};
 use crate::decision::finding::{Finding, Findings};
 use crate::decision::subject::subject;
@@ -17,7 +18,7 @@ pub(super) fn check(facts: &Facts, _: &Findings) -> Option<Finding> {
     let subject = subject(facts);
     if facts.policy.on_loss == OnLoss::Allow {
         let lead = format!("{subject} allowed");
-        let cause = format!("because spec.readers.onLoss or an annotation accepts the loss: {loss}");
+        let cause = format!("{}: {loss}", why_accepted(facts));
         return Some(Finding::rules(
             Outcome::Applied,
             Reason::LossAccepted,

@@ -13,6 +13,7 @@ pub(super) mod readers;
 pub(super) mod seconds;
 mod size_limit;
 mod size_under_min_age;
+mod skips;
 mod state;
 mod steep;
 mod unknown;
@@ -70,6 +71,8 @@ rules! {
     RaiseKept => raise_kept;
     /// A reader that is ignored loses records.
     Ignored => ignored;
+    /// A group that loses records may skip the others too.
+    Skips => skips;
     /// `minAge` is lowered or removed.
     MinAgeWeakened => min_age_weakened;
     /// A size limit would delete records before `minAge` if more were written.

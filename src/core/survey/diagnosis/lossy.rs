@@ -1,4 +1,4 @@
-//! The last resort on a Kafka cluster: a `retention.ms` that frees what readers have yet to read.
+//! The last resort on a Kafka cluster and on a full engine: a `retention.ms` that frees what readers have yet to read.
 use std::cmp::Reverse;
 
 use serde::{Deserialize, Serialize};
@@ -32,6 +32,10 @@ pub struct ExpectedLoss {
     pub name: String,
     /// The most unread records that are past the limit now. It is 0 for a stopped reader whose records are younger.
     pub records: i64,
+    /// The most that it misses if it then skips to the end, as a group does by default: all that it has not read. It is
+    /// absent for another kind of reader, and where that is no more than `records`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub records_if_it_skips: Option<i64>,
     /// Whether it is a group that no rule requires, so that `--ignore-group` leaves out this reader and no other.
     pub can_be_ignored: bool,
 }
@@ -39,12 +43,16 @@ pub struct ExpectedLoss {
 impl Examined<'_> {
     /// There is none where no lossless step could be advised either, whatever the readers had read.
     pub(super) fn lossy_step(&self, kept_by: KeptBy) -> Option<LossyStep> {
-        use KeptBy::{OlderThan, PendingTrim, Reader, RetentionBytes, RetentionMs};
+        use KeptBy::{ActiveSegment, NoLimit, OlderThan, PendingTrim, Reader, RetentionBytes, RetentionMs};
         let topic = self.topic;
-        let is_advised = matches!(
-            kept_by,
-            RetentionMs | RetentionBytes | OlderThan | PendingTrim | Reader
-        ) && !self.settings.is_exact
+        let can_help = match kept_by {
+            RetentionMs | RetentionBytes | OlderThan | PendingTrim | Reader => {
+                !self.settings.is_exact || self.terms.is_full
+            }
+            ActiveSegment | NoLimit => self.terms.is_full,
+            _ => false,
+        };
+        let is_advised = can_help
             && self.terms.has_all_readers
             && topic.largest_replicas_bytes() >= MIN_DIAGNOSED_BYTES
             && topic.looks_like_state().is_none()
@@ -56,7 +64,10 @@ impl Examined<'_> {
         let floors = floors_ms(topic, self.terms.trim_floor_ms).into_iter();
         let unread = |log: &PartitionSurvey, floor_ms: i64| {
             let read = topic.read_to(log).and_then(|offset| log.expiring_before(offset));
-            let expiring = log.expiring_before(log.first_younger(floor_ms).filter(|_| !log.is_empty())?)?;
+            let expiring = log.expiring_before(
+                log.first_younger(floor_ms)
+                    .filter(|_| !log.is_empty() && log.limits.is_none())?,
+            )?;
             Some(expiring - read.unwrap_or(0))
         };
         let (retention_ms, by_partition) = self.longest_floor(floors.filter(|ms| *ms > 0), unread)?;
@@ -74,18 +85,25 @@ impl Examined<'_> {
     }
 
     fn loss(&self, reader: &ReaderSurvey, retention_ms: i64) -> Option<ExpectedLoss> {
-        let expiring = self.logs.iter().filter_map(|(log, _)| {
-            let (offsets, position) = (log.offsets.as_ref().ok()?, reader.position_on(log)?);
-            let next = position.position.unwrap_or(0).max(offsets.log_start);
-            let first_kept = log.first_younger(retention_ms)?.min(offsets.high_watermark);
-            Some(first_kept.saturating_sub(next).min(position.unread).max(0))
-        });
+        let expiring = self
+            .logs
+            .iter()
+            .filter(|(log, _)| log.limits.is_none())
+            .filter_map(|(log, _)| {
+                let (offsets, position) = (log.offsets.as_ref().ok()?, reader.position_on(log)?);
+                let next = position.first_unread().unwrap_or(0).max(offsets.log_start);
+                let first_kept = log.first_younger(retention_ms)?.min(offsets.high_watermark);
+                Some(first_kept.saturating_sub(next).min(position.owed()).max(0))
+            });
         let records = expiring.fold(0, i64::saturating_add);
-        let has_stopped_behind = reader.live != Some(true) && reader.unread() > 0;
+        let has_stopped_behind =
+            reader.owed() > 0 && (reader.live != Some(true) || reader.owed() > reader.unread());
         (records > 0 || has_stopped_behind).then(|| ExpectedLoss {
             kind: reader.kind,
             name: reader.name.clone(),
             records,
+            records_if_it_skips: Some(reader.owed())
+                .filter(|unread| reader.kind == ReaderKind::Group && *unread > records),
             can_be_ignored: reader.kind.is_group() && !reader.required && !reader.name.contains('*'),
         })
     }

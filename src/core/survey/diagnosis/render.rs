@@ -16,7 +16,7 @@ pub(in crate::survey) const FUTURE_CURE: &str =
 pub(in crate::survey) const IGNORE_FUTURE: &str = "set tidemark.ignore.timestamps.ahead.ms=60s";
 pub(in crate::survey) const SECONDS_CURE: &str =
     "have the producer send milliseconds, or set message.timestamp.type=LogAppendTime";
-const AWAIT_TRIM: &str = "wait for the trim, which first watches the readers for spec.readers.headroom; if it takes \
+const AWAIT_TRIM: &str = "wait for the trim, which first watches the readers for spec.trim.readFor; if it takes \
      longer, the Topic's status says why";
 
 pub(super) fn summary(topic: &TopicSurvey, largest: &PartitionSurvey, kept_by: KeptBy) -> String {
@@ -131,7 +131,7 @@ impl NoStep {
             Self::State(why) => format!("nothing is advised: {why}"),
             Self::Seconds => format!("its timestamps are in seconds; {SECONDS_CURE}"),
             Self::MinAge(ms) => format!("its records must stay for the {} of minAge", show_duration_ms(ms)),
-            Self::Unread => match examined.topic.counted().max_by_key(|reader| reader.unread()) {
+            Self::Unread => match examined.topic.counted().max_by_key(|reader| reader.owed()) {
                 Some(reader) if reader.is_gone() => format!(
                     "what would free space is unread; {} is gone, so ignore it if it will not return",
                     named(reader)
@@ -189,17 +189,20 @@ impl FreeingStep {
     /// `readers.headroom` alone, because a shorter one could release a blocked change.
     pub fn edit_of(&self, topic: &DeclaringTopic, lines: CommandLines<'_>) -> NextStep {
         let edit = topic.edit(self.settings.first().map_or("", String::as_str));
-        match self.is_unread {
-            true => edit.without_readers().next_step(lines),
-            false => edit.next_step(lines),
-        }
+        let edit = match (self.trim_older_than_ms, self.is_unread) {
+            (Some(_), _) => edit.with_read_for(WATCHED_FOR),
+            (None, true) => edit.without_readers(),
+            (None, false) => edit,
+        };
+        edit.next_step(lines)
     }
 
     /// The caution about any step for a topic with a long retention, as a clause.
     pub const KEPT_LONG: &str = "it keeps records for months, which may be on purpose";
 
-    /// What differs if a Topic declares the trim of a step.
-    pub const DECLARED_TRIM: &str = "A Topic's trim first watches the readers for spec.readers.headroom, and goes on until you take it out.";
+    /// What differs if a step is an edit of a Topic.
+    pub const STAYS_DECLARED: &str =
+        "An edit of a Topic goes on deleting until you undo it. Undo the last one first.";
 
     /// What has to be known before it is taken, as clauses.
     pub fn cautions(&self) -> Vec<String> {
@@ -219,10 +222,10 @@ impl FreeingStep {
             .collect()
     }
 
-    /// What the short safety margin of these commands gives up.
+    /// What the short watch of its trim gives up.
     pub fn short_margin() -> String {
         format!(
-            "A trim with --headroom {WATCHED_FOR} watches the readers for that long instead of six minutes, so a \
+            "These trims watch the readers for {WATCHED_FOR} instead of six minutes, so a \
              group that is reset or first commits after that is not waited for."
         )
     }

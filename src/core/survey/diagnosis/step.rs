@@ -192,7 +192,7 @@ impl<'a> Examined<'a> {
     }
 
     fn is_behind(&self) -> bool {
-        self.topic.counted().any(|reader| reader.unread() > 0)
+        self.topic.counted().any(|reader| reader.owed() > 0)
     }
 
     fn is_unread(&self) -> bool {

@@ -2,7 +2,7 @@
 //!
 //! Each pass observes the least position on every partition of a topic with `trim`. Only where that lets a
 //! segment go does it keep commits out, read topic and positions again, and delete. Nothing of this is stored:
-//! after a start the windows are empty, and nothing is trimmed for one headroom.
+//! after a start the windows are empty, and nothing is trimmed for one `readFor`.
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -179,7 +179,8 @@ impl Trimmer {
         for topic in topics.iter().filter(|topic| topic.record.trim.is_some()) {
             let progress = self.topics.get(topic);
             if progress.is_none_or(|progress| !progress.lock().is_of(topic)) {
-                let readers = self.readers.counted(topic);
+                let counted = self.readers.counted(topic);
+                let readers = self.readers.before_skips(topic, &counted);
                 self.observe_positions(topic, &readers, &mut self.progress(topic).lock(), None);
             }
         }
@@ -187,7 +188,7 @@ impl Trimmer {
 
     /// The state of trim on a topic that has these counted readers; `None` without `trim`.
     pub fn observe_trim(&self, topic: &TopicState, readers: &[CountedReader]) -> Option<ObservedTrim> {
-        let mut trim = self.survey(topic, readers)?;
+        let mut trim = self.survey(topic, &self.readers.before_skips(topic, readers))?;
         let Some(progress) = self.topics.get(topic) else {
             self.add_wait(topic, None, &mut trim);
             return Some(trim);
@@ -204,14 +205,14 @@ impl Trimmer {
     /// Adds the wait after a start or an edit, while it lasts.
     fn add_wait(&self, topic: &TopicState, progress: Option<&TrimProgress>, trim: &mut ObservedTrim) {
         let now_ms = self.monotonic_ms();
-        let headroom_ms = self.readers.headroom_ms(&topic.record.readers);
+        let window_ms = self.window_ms(topic);
         let current = progress.filter(|progress| progress.is_of(topic));
         let windows = current.into_iter().flat_map(|progress| &progress.windows);
-        let waits = windows.map(|window| window.wait_ms(now_ms, headroom_ms));
-        let wait_ms = waits.min().unwrap_or(headroom_ms);
+        let waits = windows.map(|window| window.wait_ms(now_ms, window_ms));
+        let wait_ms = waits.min().unwrap_or(window_ms);
         if wait_ms > 0 {
             trim.waiting_until_ms = Some(self.config.clock.wall_ms().saturating_add(wait_ms));
-            trim.waits_for(headroom_ms);
+            trim.waits_for(window_ms);
         }
     }
 
@@ -220,7 +221,7 @@ impl Trimmer {
         let older_than_ms = topic.record.trim?.older_than_ms;
         let headroom_ms = self.readers.headroom_ms(&topic.record.readers);
         let least = least_position(
-            &self.readers.counted(topic),
+            &self.readers.before_skips(topic, &self.readers.counted(topic)),
             partition,
             &topic.log(partition)?.bounds(),
         );
@@ -231,12 +232,12 @@ impl Trimmer {
         let mut progress = progress.lock();
         let is_current = progress.is_of(topic);
         let mut window = progress.window(partition).filter(|_| is_current)?.clone();
-        let now_ms = self.monotonic_ms();
-        window.observe(now_ms, least.offset, headroom_ms);
+        let (now_ms, window_ms) = (self.monotonic_ms(), self.window_ms(topic));
+        window.observe(now_ms, least.offset, window_ms);
         Some(TrimRequest {
             older_than_ms,
             headroom_ms,
-            read_to: window.least(now_ms, headroom_ms)?,
+            read_to: window.least(now_ms, window_ms)?,
         })
     }
 
@@ -248,7 +249,7 @@ impl Trimmer {
         now_ms: Option<i64>,
         found: &mut Found,
     ) {
-        let progress = self.progress(topic);
+        let (progress, readers) = (self.progress(topic), &*self.readers.before_skips(topic, readers));
         let is_clear = self.obstacle(topic).is_none();
         let now_ms = now_ms.filter(|_| is_clear);
         if let Some(now_ms) = now_ms {
@@ -299,6 +300,14 @@ impl Trimmer {
         Arc::clone(progress)
     }
 
+    fn window_ms(&self, topic: &TopicState) -> i64 {
+        let headroom_ms = self.readers.headroom_ms(&topic.record.readers);
+        topic
+            .record
+            .trim
+            .map_or(headroom_ms, |trim| trim.window_ms(headroom_ms))
+    }
+
     fn monotonic_ms(&self) -> i64 {
         millis(self.config.clock.monotonic())
     }
@@ -333,6 +342,7 @@ impl Trimmer {
             self.monotonic_ms(),
             self.readers.headroom_ms(&topic.record.readers),
         );
+        let window_ms = self.window_ms(topic);
         let is_complete = now_ms.is_some() || self.state_check.doubt(topic.record.id).is_none();
         let older_than_ms = topic.record.trim.map_or(i64::MAX, |trim| trim.older_than_ms);
         let old_before_ms = now_ms.map_or(i64::MIN, |now_ms| now_ms.saturating_sub(older_than_ms));
@@ -346,7 +356,7 @@ impl Trimmer {
                 )
             });
             let least = least_position(readers, partition, &bounds);
-            window.observe(at_ms, least.offset.filter(|_| is_complete), headroom_ms);
+            window.observe(at_ms, least.offset.filter(|_| is_complete), window_ms);
             observation.has_reader |= least.offset.is_some();
             observation.needs_survey |= least.has_unknown;
             match first {
@@ -360,7 +370,7 @@ impl Trimmer {
                 FirstSegment::Old(_) | FirstSegment::Undecided => observation.needs_survey = true,
             }
             if let Some(now_ms) = now_ms
-                && let Some(read_to) = window.least(at_ms, headroom_ms)
+                && let Some(read_to) = window.least(at_ms, window_ms)
             {
                 let request = TrimRequest {
                     older_than_ms,
@@ -386,7 +396,8 @@ impl Trimmer {
                 break;
             };
             self.vanished.note_removed();
-            let readers = self.readers.counted(&current);
+            let counted = self.readers.counted(&current);
+            let readers = self.readers.before_skips(&current, &counted);
             let requests = self.trim_requests(&current, &readers, partitions);
             if !self.is_trim_allowed(&current, &requests) {
                 break;
@@ -467,15 +478,16 @@ impl Trimmer {
             self.monotonic_ms(),
             self.readers.headroom_ms(&topic.record.readers),
         );
+        let window_ms = policy.window_ms(headroom_ms);
         let request = |partition: &i32| {
             let log = topic.log(*partition)?;
             let window = progress.window(*partition)?;
             let least = least_position(readers, *partition, &log.bounds());
-            window.observe(at_ms, least.offset, headroom_ms);
+            window.observe(at_ms, least.offset, window_ms);
             let request = TrimRequest {
                 older_than_ms: policy.older_than_ms,
                 headroom_ms,
-                read_to: window.least(at_ms, headroom_ms)?,
+                read_to: window.least(at_ms, window_ms)?,
             };
             Some((*partition, log, request))
         };

@@ -29,9 +29,7 @@ pub(crate) fn trim_once(trimmer: &Trimmer, name: &str, request: &TrimOnce) -> Re
     let _commit_lock = trimmer.commit_lock.exclusive();
     let topic = topic_of(trimmer, name, request)?;
     let policy = request.readers.clone().with_protection_of(&topic.record.readers);
-    let trim = TrimPolicy {
-        older_than_ms: request.older_than_ms,
-    };
+    let trim = TrimPolicy::older_than(request.older_than_ms);
     tidemark_core::trim::validate(trim, None, None)
         .map_err(|invalid| Refusal::InvalidRequest(invalid.to_string()))?;
     let now_ms = time_ms.unwrap_or_else(|| trimmer.clock_guard.now_for_verdict());

@@ -204,7 +204,10 @@ async fn the_marker_at_the_commit_of_a_group_stays_once_its_next_record_has_wait
             let verdict = planned_with(headroom_ms, &client, &[("retention.ms", 48 * HOUR)]).await;
             assert_eq!(verdict.verdict, expected, "{}", verdict.message);
             let command = "--group flink --reset-offsets --execute --from-file: orders,0,2";
-            assert_eq!(verdict.message.contains(command), expected == Outcome::Refused);
+            assert_eq!(
+                verdict.message.contains(command),
+                expected == Outcome::Refused || !assigned
+            );
         }
     }
 }

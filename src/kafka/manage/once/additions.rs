@@ -5,10 +5,15 @@ use futures::future::BoxFuture;
 use tidemark_core::contract::Verdict;
 use tidemark_core::storage::StorageError;
 use tidemark_log::fs::checkpoints::format_id;
+use tokio::time::sleep;
 
+use super::rules::PAUSE;
 use super::{ChangeEnd, OneChange, blocked_or_failed};
 use crate::manage::{Manager, known_topic};
 use crate::topic::record::TopicRecord;
+
+/// How often an addition that the brokers refuse is decided again.
+const ATTEMPTS: u32 = 4;
 
 /// Boxed without type parameters, so that the future is compiled in this crate.
 #[inline(never)]
@@ -26,10 +31,32 @@ pub(super) fn add_once<'a>(manager: &'a Manager, change: &'a OneChange<'_>) -> B
     })
 }
 
+/// Another client may make the same addition at the same moment. The brokers then refuse this one, and show the other a
+/// little later. Their errors for that differ by version, so a refusal is final only once a fresh look has confirmed it.
 async fn add(manager: &Manager, topic: &Arc<str>, change: OneChange<'_>) -> Result<Verdict, StorageError> {
+    let mut attempts = 0;
+    loop {
+        match Box::pin(try_to_add(manager, topic, change)).await {
+            Err(StorageError::Refused(_)) if attempts < ATTEMPTS => attempts += 1,
+            ended => return ended,
+        }
+        manager.cluster.topics().forget_unowned(topic);
+        sleep(PAUSE).await;
+    }
+}
+
+async fn try_to_add(
+    manager: &Manager,
+    topic: &Arc<str>,
+    change: OneChange<'_>,
+) -> Result<Verdict, StorageError> {
     let cluster = &manager.cluster;
     let state = cluster.observer.fresh_state_with(topic).await?;
     let found = known_topic(&state, topic)?;
+    if let Some(found) = found.filter(|_| change.topic_id.is_empty()) {
+        let present = cluster.changing(topic).overrides().await?;
+        return Ok(change.created_by_another(found.partitions.len(), &present));
+    }
     let id = found.map(|found| format_id(found.id)).unwrap_or_default();
     if let Some(verdict) = change.replaced_by(&id) {
         return Ok(verdict);

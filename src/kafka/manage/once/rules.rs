@@ -1,4 +1,4 @@
-//! What commands write to the register: the rules of manifests, and the removal of entries.
+//! What commands write to the register: the rules of manifests, their spent acceptances, and the removal of entries.
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use tidemark_core::storage::StorageError;
 use tidemark_core::survey::ManagedBy;
-use tidemark_kafka_client::{Answers, ClusterClient as _, ClusterError};
+use tidemark_kafka_client::{Answers, ClusterClient as _, ClusterError, TopicMetadata};
 use tidemark_log::fs::checkpoints::format_id;
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::sleep;
@@ -14,12 +14,12 @@ use tokio::time::sleep;
 use crate::ChangeError;
 use crate::manage::cluster::Cluster;
 use crate::register::entry::Flaw;
-use crate::register::replacement::{ManifestRules, RegisterRecord};
+use crate::register::replacement::{ManifestRules, RegisterRecord, SpentAcceptance};
 use crate::register::{Register, TopicEntry};
 
 /// How often a topic or a register that was just created is asked for again, and the pause before that.
 const ATTEMPTS: u32 = 20;
-const PAUSE: Duration = Duration::from_millis(250);
+pub(super) const PAUSE: Duration = Duration::from_millis(250);
 
 fn is_settling(error: &ClusterError) -> bool {
     matches!(
@@ -91,28 +91,13 @@ pub(super) fn edit_for<'a>(
         if manifests.is_empty() {
             return Ok(edit);
         }
-        let names = BTreeSet::from_iter(
-            manifests
-                .iter()
-                .map(|manifest| Arc::from(manifest.topic.as_str())),
-        );
-        let mut found = Answers::new();
-        for attempt in 0..=ATTEMPTS {
-            found = cluster
-                .client()
-                .metadata(Some(&names))
-                .await
-                .map_err(ChangeError::from)?;
-            let is_late = |manifest: &&ManifestRules| {
-                manifest.is_applied
-                    && manifest.rules.has_rules()
-                    && matches!(found.get(manifest.topic.as_str()), Some(Err(error)) if is_settling(error))
-            };
-            if attempt == ATTEMPTS || !manifests.iter().any(is_late) {
-                break;
-            }
-            sleep(PAUSE).await;
-        }
+        let topics = manifests.iter().map(|manifest| {
+            (
+                manifest.topic.as_str(),
+                manifest.is_applied && manifest.rules.has_rules(),
+            )
+        });
+        let found = described(cluster, &Vec::from_iter(topics)).await?;
         for manifest in &manifests {
             let Some(found) = found.get(manifest.topic.as_str()) else {
                 continue;
@@ -149,6 +134,63 @@ pub(super) fn edit_for<'a>(
         }
         edit.needs_register = !exists;
         Ok(edit)
+    })
+}
+
+/// Describes topics, each with whether it has to exist. One of those may just have been created, and is waited for.
+async fn described(
+    cluster: &Cluster,
+    topics: &[(&str, bool)],
+) -> Result<Answers<Arc<str>, TopicMetadata>, ChangeError> {
+    let names = BTreeSet::from_iter(topics.iter().map(|(topic, _)| Arc::from(*topic)));
+    let mut attempts = 0;
+    loop {
+        let found = cluster.client().metadata(Some(&names)).await?;
+        let is_late = |(topic, must_exist): &(&str, bool)| {
+            *must_exist && matches!(found.get(*topic), Some(Err(error)) if is_settling(error))
+        };
+        if attempts == ATTEMPTS || !topics.iter().any(is_late) {
+            return Ok(found);
+        }
+        attempts += 1;
+        sleep(PAUSE).await;
+    }
+}
+
+#[inline(never)]
+pub(super) fn spend<'a>(
+    cluster: &'a Cluster,
+    register: &'a Register,
+    acceptances: &'a [SpentAcceptance],
+) -> BoxFuture<'a, Result<(), StorageError>> {
+    Box::pin(async move {
+        let exists = register.read(cluster.client()).await.map_err(ChangeError::from)?;
+        let topics = Vec::from_iter(acceptances.iter().map(|one| (one.topic.as_str(), true)));
+        let found = described(cluster, &topics).await?;
+        let mut edit = RegisterEdit {
+            needs_register: !exists,
+            ..RegisterEdit::default()
+        };
+        for one in acceptances {
+            let Some(found) = found.get(one.topic.as_str()) else {
+                continue;
+            };
+            let id = format_id(
+                found
+                    .as_ref()
+                    .map_err(|error| ChangeError::from(error.clone()))?
+                    .id,
+            );
+            let entries = register
+                .view()
+                .contents
+                .of_topic(&one.topic, &id, cluster.now_ms());
+            edit.records.extend(one.record(&id, &entries));
+        }
+        if edit.records.is_empty() {
+            return Ok(());
+        }
+        send(cluster, &edit).await
     })
 }
 

@@ -114,7 +114,7 @@ fn no_lowering_passes_for_a_raise_or_a_restoration() {
 
 #[test]
 fn what_is_so_at_the_last_moment_stops_the_writes_of_the_table() {
-    let spec = TrimmedTopic::new(TrimPolicy { older_than_ms: 1 }, ReadersPolicy::default()).spec();
+    let spec = TrimmedTopic::new(TrimPolicy::older_than(1), ReadersPolicy::default()).spec();
     let calm = WriteConditions {
         trim: Some(spec.clone()),
         ..WriteConditions::default()

@@ -43,6 +43,8 @@ pub struct AppliedManifest<'a> {
     /// Whether what applies it removes every setting that it does not name, as Strimzi's operator does.
     pub removes_others: bool,
     pub applier: Applier,
+    /// The acceptances that the resource itself has stored as spent.
+    pub spent: &'a [String],
 }
 
 impl ManifestVersion<'_> {
@@ -80,17 +82,8 @@ pub async fn declared<C: ClusterClient>(
         readers: now.readers(),
         ..now.desired.clone()
     };
-    let spent = planner.state.published.spent_acceptances(name);
+    let spent = [&planner.state.published.spent_acceptances(name), manifest.spent].concat();
     desired.accept_loss.take_if(|text| spent.contains(text));
-    let accepted_loss = manifest
-        .removes_others
-        .then(|| AcceptedLoss::of_settings(&desired.config));
-    if accepted_loss
-        .as_ref()
-        .is_some_and(|accepted_loss| accepted_loss.is_on(now.topic))
-    {
-        desired.readers.accept_loss();
-    }
     let was = match earlier {
         EarlierManifest::Was(was) => Some(was),
         EarlierManifest::Unknown | EarlierManifest::Absent => None,
@@ -125,14 +118,13 @@ pub async fn declared<C: ClusterClient>(
     if !known.has_policies && !manifest.removes_others && !verdict.topic_id.is_empty() {
         note_policies(&mut verdict, record.policy(), &desired);
     }
-    match accepted_loss {
-        Some(accepted_loss) => accepted_loss.offer(&mut verdict),
-        None => note_acceptance(
-            planner.state,
-            &AcceptedLoss::of_declared(&desired),
-            now.topic,
-            &mut verdict,
-        ),
+    let accepted_loss = AcceptedLoss::of_declared(&desired);
+    if manifest.removes_others {
+        accepted_loss.offer_on_kafka_topic(now.topic, &spent, &mut verdict);
+    } else if manifest.applier == Applier::Command {
+        accepted_loss.offer_once(now.topic, &spent, &mut verdict);
+    } else {
+        note_acceptance(planner.state, &accepted_loss, now.topic, &mut verdict);
     }
     Ok(verdict)
 }
@@ -181,7 +173,7 @@ fn note_acceptance(state: &ClusterState, accepted_loss: &AcceptedLoss, topic: &T
     let is_published = state.published.manager(topic.topic_name()).is_some();
     if may_be_lifted && !is_published && accepted_loss.is_open_on(topic, &spent) {
         verdict.add_not_checked(format!(
-            "whether {ACCEPT_LOSS_ANNOTATION} is spent, which only the Tidemark that manages the topic knows"
+            "whether {ACCEPT_LOSS_ANNOTATION} is spent by a manager, because none that runs has published the topic"
         ));
     }
 }
@@ -210,13 +202,13 @@ pub async fn deleted_kafka_topic<C: ClusterClient>(
         return Ok(verdict);
     }
     let (accepted_loss, mut desired) = (AcceptedLoss::of_deletion(), manifest.desired.clone());
-    if accepted_loss.is_on(manifest.topic) {
+    if accepted_loss.is_open_on(manifest.topic, &[]) {
         desired.readers.accept_loss();
     }
     let desired = &desired;
     let readers = ManifestVersion { desired, ..manifest }.readers();
     let mut verdict = deleted_by_anybody(planner, manifest.topic, &readers).await?;
-    accepted_loss.offer(&mut verdict);
+    accepted_loss.offer_on_kafka_topic(manifest.topic, &[], &mut verdict);
     Ok(verdict)
 }
 

@@ -1,23 +1,28 @@
-//! The acceptance of a Topic, which covers one change.
+//! The acceptance of a resource, which covers one change.
 //!
 //! Storage remembers each one that is spent by its canonical text. So an annotation that stays or comes back does
 //! nothing, and the same values are accepted a second time only with a further word, `again=2`.
 use kube::ResourceExt as _;
 use ring::digest::{SHA256, digest};
-use tidemark_core::contract::{DesiredTopic, MAX_ACCEPTANCE_BYTES, Remedy, Verdict};
+use tidemark_core::contract::{DesiredTopic, MAX_ACCEPTANCE_BYTES, PartitionConfig};
 use tidemark_core::keys::effects::deciding_overrides;
+use tidemark_core::settings::Overrides;
 
 use super::{ACCEPT_LOSS_ANNOTATION, AcceptedLoss};
 use crate::resource::target::Target;
 use crate::resource::topic::Topic;
 
-const AGAIN: &str = "again=";
+pub(super) const AGAIN: &str = "again=";
 
 impl AcceptedLoss {
-    /// For the change to this state. The settings of single partitions can be many, so a digest stands for them.
+    /// For the change to this state.
     pub fn of_declared(desired: &DesiredTopic) -> Self {
-        let settings = Self::of_settings(&desired.config);
-        let partitions = desired.partition_config.iter();
+        Self::of_layers(&desired.config, &desired.partition_config)
+    }
+
+    /// For the change to these settings. Those of single partitions can be many, so a digest stands for them.
+    pub fn of_layers(config: &Overrides, partitions: &[PartitionConfig]) -> Self {
+        let (settings, partitions) = (Self::of_settings(config), partitions.iter());
         let overrides = deciding_overrides(partitions.map(|own| (&own.partition, &own.config)));
         if overrides.is_empty() {
             return settings;
@@ -33,6 +38,13 @@ impl AcceptedLoss {
     /// What the annotation of a Topic says, with numbers in the place of units.
     pub(crate) fn written_on(topic: &Topic) -> Option<Self> {
         let text = topic.annotations().get(ACCEPT_LOSS_ANNOTATION)?;
+        let words = text.split_whitespace().take(MAX_ACCEPTANCE_BYTES);
+        let written = Self(words.map(str::to_owned).collect()).canonical_for(topic);
+        Some(written).filter(|written| (1..=MAX_ACCEPTANCE_BYTES).contains(&written.to_string().len()))
+    }
+
+    /// The same with the values as the storage of a Topic has them.
+    pub(super) fn canonical_for(&self, topic: &Topic) -> Self {
         let target = Target::for_topic(topic);
         let canonical = |word: &str| {
             let (key, value) = word.split_once('=')?;
@@ -41,19 +53,19 @@ impl AcceptedLoss {
                 target.value(key, value).ok()?.replace(' ', "")
             ))
         };
-        let words = text.split_whitespace().take(MAX_ACCEPTANCE_BYTES);
-        let mut written = Self(Vec::from_iter(
-            words.map(|word| canonical(word).unwrap_or_else(|| word.to_owned())),
-        ));
-        written.0.sort();
-        Some(written).filter(|written| (1..=MAX_ACCEPTANCE_BYTES).contains(&written.to_string().len()))
+        let words = self.0.iter();
+        let mut words = Vec::from_iter(words.map(|word| canonical(word).unwrap_or_else(|| word.clone())));
+        words.sort();
+        Self(words)
     }
 
     /// The text by which storage knows the annotation of a Topic, if that names this change.
     pub(crate) fn text_on(&self, topic: &Topic) -> Option<String> {
         let written = Self::written_on(topic)?;
         let named = written.0.iter().filter(|word| !word.starts_with(AGAIN));
-        named.eq(&self.0).then(|| written.to_string())
+        named
+            .eq(&self.canonical_for(topic).0)
+            .then(|| written.to_string())
     }
 
     /// Whether the annotation of a Topic names this change, and is none of those that are `spent`.
@@ -70,23 +82,6 @@ impl AcceptedLoss {
             candidate = self.clone().with_word(format!("{AGAIN}{round}"));
         }
         candidate
-    }
-
-    /// The step that names this acceptance for a Topic, if it would lift the verdict.
-    pub(crate) fn step_for(&self, topic: &Topic, spent: &[String], verdict: &Verdict) -> Option<Remedy> {
-        let own = topic.metadata.namespace.as_deref().unwrap_or_default();
-        (Self::can_lift(verdict) && !self.is_open_on(topic, spent)).then(|| Remedy::AcceptLossOnce {
-            annotation: ACCEPT_LOSS_ANNOTATION,
-            value: self.unspent(spent).to_string(),
-            may_be_bound: topic.cluster().is_some_and(|(namespace, _)| namespace != own),
-        })
-    }
-
-    /// Adds to the verdict on a change of a Topic how to accept its loss, if that would lift it.
-    pub fn offer_once(&self, topic: &Topic, spent: &[String], verdict: &mut Verdict) {
-        if let Some(step) = self.step_for(topic, spent, verdict) {
-            verdict.add_next_step(step);
-        }
     }
 
     fn with_word(mut self, word: String) -> Self {

@@ -4,15 +4,24 @@ use std::sync::Arc;
 
 use futures::StreamExt as _;
 use kube::ResourceExt as _;
+use kube::api::DynamicObject;
 use tidemark_core::decision::shorter_min_age;
 use tidemark_core::remembered::Remembered;
 
 use super::writer::{KafkaTopicWriter, concurrently};
+use crate::backend::kafka::WatchedTopic;
 use crate::events;
 use crate::resource::strimzi::is_managed;
 use crate::strimzi::listed::ListedKafkaTopics;
 use crate::strimzi::live_topics::{ClusterAccess, GuardedCluster};
 use crate::strimzi::reports;
+
+/// What is remembered of a topic, if the list has found an acceptance spent that its KafkaTopic has yet to store.
+fn with_new_acceptance(object: &DynamicObject, watched: &WatchedTopic) -> Option<Remembered> {
+    let is_stored =
+        || reports::remembered(object).is_some_and(|one| one.acceptances == watched.remembered.acceptances);
+    (!watched.remembered.acceptances.is_empty() && !is_stored()).then(|| watched.remembered.clone())
+}
 
 pub(crate) struct StateReporter {
     writer: Arc<KafkaTopicWriter>,
@@ -51,6 +60,7 @@ impl StateReporter {
             let remembered = match topic {
                 Some(topic) => storage
                     .to_remember(topic)
+                    .or_else(|| with_new_acceptance(object, watched?.1))
                     .filter(|_| !reports::has_unreadable_memory(object)),
                 None if is_managed(&object.metadata) => None,
                 None => Some(Remembered::default()),

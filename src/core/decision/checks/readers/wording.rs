@@ -1,9 +1,9 @@
 //! The decision on the readers as a finding, with its sentences.
 use super::remedies;
-use crate::contract::{Outcome, ReaderKind, Remedy, Warning, totals_in_words};
+use crate::contract::{ACCEPT_LOSS_ANNOTATION, Outcome, ReaderKind, Remedy, Warning, totals_in_words};
 use crate::decision::finding::{Finding, Remarks, Ruling};
 use crate::decision::subject::subject;
-use crate::decision::{Alteration, Facts, ReaderFacts, Unchecked};
+use crate::decision::{Action, Alteration, Facts, ReaderFacts, Unchecked};
 use crate::keys::effects::effect;
 use crate::reason::Reason;
 use crate::retention::{AtRisk, Impact, Reading, STOPPED_MARGIN_MS, unread_records};
@@ -94,16 +94,23 @@ fn verb_and_cause(facts: &Facts, sentence: Sentence) -> (&'static str, String) {
         (_, Reason::NoReadersKnown) => ("allowed without a check:", no_reader.to_owned()),
         (_, Reason::LossAccepted) => (
             "allowed although unread records are deleted,",
-            format!(
-                "because spec.readers.onLoss or an annotation accepts the loss: {}",
-                list(impact, sentence)
-            ),
+            format!("{}: {}", why_accepted(facts), list(impact, sentence)),
         ),
         _ => {
             let readers = text::plural(impact.readers_checked, "reader");
             (allowed, format!("{readers} checked, {no_loss}"))
         }
     }
+}
+
+/// The clause that names what accepts a loss. The request for a deletion does not say which it was.
+pub(in crate::decision::checks) fn why_accepted(facts: &Facts) -> String {
+    let what = match facts.action {
+        _ if facts.policy.history.accepts_loss => format!("the annotation {ACCEPT_LOSS_ANNOTATION}"),
+        Action::DeleteTopic => "spec.readers.onLoss or an annotation".to_owned(),
+        _ => "spec.readers.onLoss".to_owned(),
+    };
+    format!("because {what} accepts the loss")
 }
 
 /// What the losses show, followed by what only the storage can say.
@@ -127,6 +134,7 @@ fn remarks(facts: &Facts, sentence: Sentence) -> Remarks {
         remarks.notes.push(note.to_owned());
     }
     if facts.policy.history.accepts_loss
+        && !facts.policy.is_unwatched
         && reason == Reason::Applied
         && facts.alteration().is_some_and(|one| one.lowers)
     {
