@@ -125,7 +125,6 @@ fn a_group_that_runs_causes_writes_only_under_trim() {
                 );
             }
             stored.dedup();
-            println!("{} writes", stored.len() - 1);
             assert_eq!(stored.len() > 5, has_writes, "{}", stored.len());
         });
     }

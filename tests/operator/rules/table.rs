@@ -103,6 +103,10 @@ pub fn row(rule: Rule) -> (Scene, [Cell; 3]) {
             Scene { positions: vec![("billing", 10), ("etl", 3)], readers: json!({"ignored": [{"group": "etl"}]}), ..calm },
             [Warns("ignored group etl"); 3],
         ),
+        Rule::Skips => (
+            calm,
+            [ShownBy("tests/cluster/apply/manifests.rs"), NotApplicable("it accepts no loss"), NotApplicable("it leaves nothing to skip")],
+        ),
         Rule::MinAgeWeakened => (
             Scene { former_min_age_ms: Some(3 * DAY), ..calm },
             [Warns("minAge 3d is removed"), Warns("minAge 3d is removed"), NotApplicable("a deletion edits nothing")],

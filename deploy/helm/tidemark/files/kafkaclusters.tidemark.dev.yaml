@@ -845,6 +845,28 @@ spec:
                     deletionAwaitsReader:
                       description: Whether the pending deletion was blocked because no reader was known.
                       type: boolean
+                    departures:
+                      description: The partitions that groups have left without a commit.
+                      items:
+                        description: A partition that a group has left without a commit.
+                        properties:
+                          end:
+                            description: The end of the log when the group was last seen to run.
+                            format: int64
+                            type: integer
+                          group:
+                            description: The id of the group.
+                            type: string
+                          partition:
+                            description: The number of the partition.
+                            format: int32
+                            type: integer
+                        required:
+                        - end
+                        - group
+                        - partition
+                        type: object
+                      type: array
                     groupTimes:
                       description: When the groups of those positions were last seen, and when they last committed.
                       items:
@@ -1231,13 +1253,20 @@ spec:
                       nullable: true
                       type: object
                     skipped:
-                      description: The offsets that gone groups may have skipped when they came back within the last day.
+                      description: The offsets that groups may have skipped within the last day.
                       items:
-                        description: A partition on which a gone group has come back at the end of the log.
+                        description: |-
+                          A partition on which a group has gone on at the end of the log, after its offsets had expired or its next record
+                          was deleted.
                         properties:
                           atMs:
-                            description: When the group came back, in ms since 1970.
+                            description: When it did so, in ms since 1970.
                             format: int64
+                            type: integer
+                          end:
+                            description: The offset at which it went on.
+                            format: int64
+                            nullable: true
                             type: integer
                           group:
                             description: The id of the group.

@@ -1551,6 +1551,15 @@ spec:
                     - message: allowed is a whole number from 0 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h
                       messageExpression: '''"%s": allowed is a whole number from 0 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h''.format([self])'
                       rule: 'type(self) in [int] || [self.endsWith(''ms'') ? 2 : self.endsWith(''s'') || self.endsWith(''m'') || self.endsWith(''h'') || self.endsWith(''d'') || self.endsWith(''w'') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != ''0'') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= ''0'' && self.charAt(i) <= ''9''))) && (self.endsWith(''ms'') ? (size(self) < 21 || size(self) == 21 && self <= ''9223372036854775807ms'') : self.endsWith(''s'') ? (size(self) < 17 || size(self) == 17 && self <= ''9223372036854775s'') : self.endsWith(''m'') ? (size(self) < 16 || size(self) == 16 && self <= ''153722867280912m'') : self.endsWith(''h'') ? (size(self) < 14 || size(self) == 14 && self <= ''2562047788015h'') : self.endsWith(''d'') ? (size(self) < 13 || size(self) == 13 && self <= ''106751991167d'') : self.endsWith(''w'') ? (size(self) < 12 || size(self) == 12 && self <= ''15250284452w'') : (size(self) < 19 || size(self) == 19 && self <= ''9223372036854775807''))'
+                  readFor:
+                    description: 'How long a record has to have been read before it is trimmed, so that a mistaken reset of offsets can be undone; in milliseconds or with a unit: 10s. Trim also waits this long after a start or an edit. The default is readers.headroom, which also holds under the bindReaders of a KafkaCluster.'
+                    maxLength: 24
+                    minimum: 0.0
+                    x-kubernetes-int-or-string: true
+                    x-kubernetes-validations:
+                    - message: allowed is a whole number from 0 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h
+                      messageExpression: '''"%s": allowed is a whole number from 0 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h''.format([self])'
+                      rule: 'type(self) in [int] || [self.endsWith(''ms'') ? 2 : self.endsWith(''s'') || self.endsWith(''m'') || self.endsWith(''h'') || self.endsWith(''d'') || self.endsWith(''w'') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != ''0'') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= ''0'' && self.charAt(i) <= ''9''))) && (self.endsWith(''ms'') ? (size(self) < 21 || size(self) == 21 && self <= ''9223372036854775807ms'') : self.endsWith(''s'') ? (size(self) < 17 || size(self) == 17 && self <= ''9223372036854775s'') : self.endsWith(''m'') ? (size(self) < 16 || size(self) == 16 && self <= ''153722867280912m'') : self.endsWith(''h'') ? (size(self) < 14 || size(self) == 14 && self <= ''2562047788015h'') : self.endsWith(''d'') ? (size(self) < 13 || size(self) == 13 && self <= ''106751991167d'') : self.endsWith(''w'') ? (size(self) < 12 || size(self) == 12 && self <= ''15250284452w'') : (size(self) < 19 || size(self) == 19 && self <= ''9223372036854775807''))'
                 required:
                 - olderThan
                 type: object
@@ -2001,6 +2010,28 @@ spec:
                   deletionAwaitsReader:
                     description: Whether the pending deletion was blocked because no reader was known.
                     type: boolean
+                  departures:
+                    description: The partitions that groups have left without a commit.
+                    items:
+                      description: A partition that a group has left without a commit.
+                      properties:
+                        end:
+                          description: The end of the log when the group was last seen to run.
+                          format: int64
+                          type: integer
+                        group:
+                          description: The id of the group.
+                          type: string
+                        partition:
+                          description: The number of the partition.
+                          format: int32
+                          type: integer
+                      required:
+                      - end
+                      - group
+                      - partition
+                      type: object
+                    type: array
                   groupTimes:
                     description: When the groups of those positions were last seen, and when they last committed.
                     items:
@@ -2385,13 +2416,18 @@ spec:
                     nullable: true
                     type: object
                   skipped:
-                    description: The offsets that gone groups may have skipped when they came back within the last day.
+                    description: The offsets that groups may have skipped within the last day.
                     items:
-                      description: A partition on which a gone group has come back at the end of the log.
+                      description: A partition on which a group has gone on at the end of the log, after its offsets had expired or its next record was deleted.
                       properties:
                         atMs:
-                          description: When the group came back, in ms since 1970.
+                          description: When it did so, in ms since 1970.
                           format: int64
+                          type: integer
+                        end:
+                          description: The offset at which it went on.
+                          format: int64
+                          nullable: true
                           type: integer
                         group:
                           description: The id of the group.
