@@ -2,6 +2,7 @@
 use std::sync::Arc;
 
 use anyhow::{anyhow, ensure};
+use tidemark_core::contract::ACCEPT_LOSS_ANNOTATION;
 use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::clock::SystemClock;
 use tidemark_kafka::manage::once::{ChangeEnd, OnceManager, RetriedRollbacks, TrimEnd};
@@ -97,12 +98,11 @@ impl Applier for ClusterApplier<'_> {
         if let Some(acceptance) = one.acceptance().filter(|_| one.may_delete())
             && let Err(error) = self.manager.spend(&[acceptance]).await
         {
-            let why = unrecorded(&error);
             if self.is_strict {
-                let why = format!("--strict: {why}");
+                let why = format!("--strict: {ACCEPT_LOSS_ANNOTATION} cannot be recorded as spent: {error}");
                 return ChangeEnd::Failed(StorageError::refused_for(error.not_applied().reason, why));
             }
-            note(&format!("{}: {why}", one.topic()));
+            note(&format!("{}: {}", one.topic(), unrecorded(&error)));
         }
         self.manager.change(one.change()).await
     }

@@ -173,11 +173,13 @@ impl ReadersView {
                 return Ok(ExitStatus::WouldBeRefused);
             }
             if !self.watch || !read_on {
-                let is_known = !is_inconclusive
-                    && unmatched.is_empty()
-                    && rows.iter().all(|row| row.ignored || !row.headroom_unknown);
+                let is_checked = |below_ms| {
+                    !is_inconclusive
+                        && unmatched.is_empty()
+                        && !rows.iter().any(|row| row.may_be_below(below_ms))
+                };
                 ensure!(
-                    is_known || self.below.is_none(),
+                    self.below.map(millis).is_none_or(is_checked),
                     "--below cannot be checked for every reader"
                 );
                 return Ok(ExitStatus::Done);

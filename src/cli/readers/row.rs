@@ -79,6 +79,16 @@ pub struct ReaderRow {
     pub below: bool,
 }
 
+impl ReaderRow {
+    /// Whether it may have less headroom than `below_ms` although it is not known to. A group that runs and has no
+    /// commit does not, because that is how one looks that has got no record yet.
+    pub(crate) fn may_be_below(&self, below_ms: i64) -> bool {
+        let has_stopped_unplaced = self.position.is_none() && self.live == Some(false) && self.lag != Some(0);
+        let is_bound_below = self.headroom_ms.is_some_and(|headroom_ms| headroom_ms < below_ms);
+        !self.ignored && (self.headroom_unknown || (has_stopped_unplaced && is_bound_below))
+    }
+}
+
 /// The rows of one poll.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct PolledRows {
@@ -122,6 +132,9 @@ fn row(topic: &str, reader: &ReaderSurvey, position: &PositionSurvey) -> ReaderR
         (Some(offset), count) => causes.push(format!(
             "lost at most {count}: the deleted offsets from {offset} on may have been transaction markers"
         )),
+    }
+    if let Some(skipped) = &position.skipped {
+        causes.push(format!("may have skipped from offset {} on", skipped.start));
     }
     if position.is_out_of_range {
         causes.push(
@@ -173,6 +186,18 @@ fn state(reader: &ReaderSurvey) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_stopped_group_without_a_commit_may_be_below_its_bound() {
+        let row = |live, headroom_ms| ReaderRow {
+            live: Some(live),
+            lag: Some(3),
+            headroom_ms: Some(headroom_ms),
+            ..ReaderRow::default()
+        };
+        assert!(row(false, 9).may_be_below(10));
+        assert!(!row(false, 10).may_be_below(10) && !row(true, 9).may_be_below(10));
+    }
 
     #[test]
     fn a_reader_is_not_at_risk_where_it_has_read_everything() {

@@ -108,7 +108,7 @@ impl SkippedOffsets {
         (!lines.is_empty()).then(|| {
             format!(
                 "Group {} has gone on at the end of topic {topic} after its position was gone, so it may have skipped \
-                 records. Changes wait for those for {}. To read them, stop the group and go back to these \
+                 records. They count as unread for {}. To read them, stop the group and go back to these \
                  positions, each a line of a file for kafka-consumer-groups.sh --group GROUP --reset-offsets --execute \
                  --from-file:{lines}",
                 text::name(group),

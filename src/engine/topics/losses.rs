@@ -10,6 +10,7 @@ use tidemark_log::partition::PartitionLog;
 use tidemark_log::threads;
 
 use crate::topics::catalog::TopicState;
+use crate::topics::findings;
 use crate::topics::record::TopicRecord;
 use crate::topics::registry::TopicRegistry;
 
@@ -27,6 +28,18 @@ pub(super) fn skip_lost_offsets(registry: &TopicRegistry, topics: &[Arc<TopicSta
             let known_end = known_end(&commits, log);
             (&topic.record, &**log, known_end)
         }));
+    }
+    let recovered = logs.iter().filter(|(_, log, _)| {
+        log.load_report().recovered_segments > 0 && log.load_report().lost_end.is_none()
+    });
+    for (record, log, damage) in
+        recovered.filter_map(|(record, log, _)| Some((record, log, findings::damage(log)?)))
+    {
+        registry.events.warn_of_storage(format!(
+            "topic {} partition {}: {damage}",
+            record.name,
+            log.partition()
+        ));
     }
     logs.retain(|(_, log, known_end)| {
         *known_end > log.log_end() || log.load_report().lost_end.is_some() || !log.gaps().ranges().is_empty()

@@ -318,6 +318,8 @@ impl Reports {
         // A job stands at the start of an added partition until it commits there.
         let may_not_have_begun =
             self.has_grown && partition == 1 && (earlier == 0 || self.removed.contains_key(group));
+        // So does a group with members on any partition.
+        let has_not_begun = commits.is_empty() && reporter.groups_subscribe;
         let (markers, start) = (&self.markers[partition], self.highest_starts[partition]);
         let has_record = markers.range(loss.offsets.clone()).count() < loss.records() as usize;
         // A marker that went unseen looks like a record once further ones have come ("Last offsets").
@@ -333,6 +335,7 @@ impl Reports {
             }
             && (was_behind
                 || may_not_have_begun
+                || has_not_begun
                 || ((seemed_behind || was_unknown || may_start_over) && !loss.certain))
     }
 

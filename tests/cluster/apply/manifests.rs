@@ -1,8 +1,6 @@
 //! `tidemark apply -f` does what `tidemark plan -f` shows.
 use serde_json::Value;
-use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_kafka_client::ClusterClient as _;
-use tidemark_protocol::client::{Client, ClientRecord};
 
 use super::{DAY, Scene, commands};
 use crate::support::kafka::tool_on;
@@ -83,14 +81,14 @@ fn spends_an_acceptance(scene: &Scene) {
     scene.commit("returns", 300);
     let declare = |value: &str| {
         let manifest = format!(
-            "{{apiVersion: tidemark.dev/v1alpha1, kind: Topic, spec: {{config: {{retention.ms: 7d}}}}, \
+            "{{apiVersion: tidemark.dev/v1alpha1, kind: Topic, spec: {{config: {{retention.ms: 1h}}}}, \
              metadata: {{name: returns, annotations: {{tidemark.dev/accept-loss: '{value}'}}}}}}"
         );
         std::fs::write(scene.shell.join("topics/returns.yaml"), manifest).unwrap();
     };
     declare("true");
-    scene.apply_as_planned("", 2, "does not fit: it lacks retention.ms=604800000");
-    declare("retention.ms=7d");
+    scene.apply_as_planned("", 2, "does not fit: it lacks retention.ms=3600000");
+    declare("retention.ms=1h");
     let acls = |edit: &str| {
         let rule = [
             "--force",
@@ -125,7 +123,7 @@ fn spends_an_acceptance(scene: &Scene) {
     );
     assert_eq!(scene.days("returns"), Some(20));
     acls("--remove");
-    let printed = scene.apply_as_planned("", 0, "returns: retention.ms=7d is in force");
+    let printed = scene.apply_as_planned("", 0, "returns: retention.ms=1h is in force");
     assert!(printed.contains("skips to the end") && !printed.contains("cannot be recorded"));
 
     scene.run(
@@ -133,15 +131,10 @@ fn spends_an_acceptance(scene: &Scene) {
         0,
         "in force",
     );
-    let old = [ClientRecord::new(SystemClock::new().wall_ms() - 10 * DAY, "old")];
-    scene.runtime.block_on(async {
-        let mut wire = Client::connect(scene.kafka.bootstrap(), "test").await.unwrap();
-        wire.produce("returns", 0, &old).await.unwrap();
-    });
     scene.apply_as_planned("", 2, "is spent");
     assert_eq!(scene.days("returns"), Some(20));
-    declare("retention.ms=7d again=2");
-    scene.apply_as_planned("", 0, "returns: retention.ms=7d is in force");
+    declare("retention.ms=1h again=2");
+    scene.apply_as_planned("", 0, "returns: retention.ms=1h is in force");
     scene.shell.run("rm topics/returns.yaml");
 }
 

@@ -322,6 +322,9 @@ pub fn advice_for_a_kafka_topic_is_accepted(site: &Site) {
         ));
         ends_with(&command, code, "").unwrap()
     };
+    let acceptance = |blocked: &str| {
+        advised(blocked, r#"annotate the KafkaTopic with (\S+="[^"]+")"#).replacen('=', ": ", 1)
+    };
     let blocked = plan("", "retention.ms: 86400000", 2);
     plan(
         "",
@@ -331,16 +334,12 @@ pub fn advice_for_a_kafka_topic_is_accepted(site: &Site) {
         ),
         0,
     );
-    plan(
-        &advised(&blocked, r#"annotate it with (\S+: "[^"]+")"#),
-        "retention.ms: 86400000",
-        0,
-    );
+    plan(&acceptance(&blocked), "retention.ms: 86400000", 0);
 
     let ignoring = r#"tidemark.dev/readers: "{ignored: [{group: shipping, reason: gone}]}""#;
     let blocked = plan(ignoring, "retention.ms: 86400000", 2);
     assert!(blocked.contains("NoReadersKnown"), "{blocked}");
-    let waiver = advised(&blocked, r#"annotate it with (\S+: "[^"]+")"#);
+    let waiver = acceptance(&blocked);
     plan(&format!("{ignoring}, {waiver}"), "retention.ms: 86400000", 0);
 
     let max_age = "tidemark.dev/max-age: 10d";

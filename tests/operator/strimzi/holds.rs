@@ -210,7 +210,7 @@ fn deletions_are_denied(strimzi: &Strimzi) {
 
 /// The manifest with the annotation that a denial names.
 fn as_advised(manifest: Value, denial: &str) -> Value {
-    let advice = regex::Regex::new(r#"annotate it with (\S+): "([^"]+)""#).unwrap();
+    let advice = regex::Regex::new(r#"annotate the KafkaTopic with (\S+?)="([^"]+)""#).unwrap();
     let advice = advice.captures(denial).unwrap_or_else(|| panic!("{denial}"));
     annotated(manifest, &advice[1], &advice[2])
 }

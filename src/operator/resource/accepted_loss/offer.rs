@@ -92,7 +92,7 @@ impl AcceptedLoss {
         };
         let clauses = [
             only_in(&needed, &written, "it lacks"),
-            only_in(&written, &needed, "the change has no"),
+            only_in(&written, &needed, "it must not have"),
         ];
         let difference = clauses
             .into_iter()
@@ -131,13 +131,13 @@ mod tests {
         for (written, words) in [
             (
                 "true",
-                "it lacks retention.ms=86400000, segment.ms=3600000, and the change has no true",
+                "it lacks retention.ms=86400000, segment.ms=3600000, and it must not have true",
             ),
             ("", "it lacks retention.ms=86400000, segment.ms=3600000"),
             ("retention.ms=1d", "it lacks segment.ms=3600000"),
             (
                 "retention.ms=2d segment.ms=1h",
-                "it lacks retention.ms=86400000, and the change has no retention.ms=172800000",
+                "it lacks retention.ms=86400000, and it must not have retention.ms=172800000",
             ),
             ("retention.ms=1d,segment.ms=1h", "by spaces, not by commas"),
             ("retention.ms=1d, segment.ms=1h", "by spaces, not by commas"),
