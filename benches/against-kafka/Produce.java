@@ -9,7 +9,7 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
 /**
  * Kafka's own producer with its defaults, as a load for {@code run}.
  *
- * <pre>java Produce.java BROKER RECORDS RECORD_BYTES</pre>
+ * <pre>java Produce.java BROKER RECORDS RECORD_BYTES [no-keys]</pre>
  *
  * Each line on standard input names a topic. It sends the records there, each with a key of its own, and answers with
  * one line of {@code name value} pairs. So one virtual machine serves all rounds, and gets as warm as the broker's.
@@ -35,7 +35,8 @@ public final class Produce {
                     producer.flush();
                     long start = System.nanoTime();
                     for (long sent = 0; sent < records; sent++) {
-                        producer.send(new ProducerRecord<>(topic, Long.toString(sent).getBytes(), value), delivered);
+                        byte[] key = arguments.length > 3 ? null : Long.toString(sent).getBytes();
+                        producer.send(new ProducerRecord<>(topic, key, value), delivered);
                     }
                     producer.flush();
                     double rate = records * value.length * 1e3 / (System.nanoTime() - start);

@@ -240,3 +240,79 @@ async fn a_streaming_producer_gets_every_answer_in_order_and_a_waiting_one_its_o
         assert_eq!(codes(&next_response(&mut stream).await), [expected]);
     }
 }
+
+#[tokio::test]
+async fn a_producer_with_five_requests_in_flight_gets_no_answer_or_record_before_their_flush_also_if_it_fails()
+ {
+    let broker = TestBroker::new();
+    let topic = broker.add("events", 1);
+    let (address, _stop) = broker.serve(Limits::default()).await;
+    let mut reader = begin(address, &topic).await;
+    let mut stream = TcpStream::connect(address).await.unwrap();
+    for (round, fails) in (0..).zip([false, false, false, true]) {
+        let (stall, first) = (broker.files.hold_syncs(""), 1 + 5 * round);
+        for _ in 0..5 {
+            send(&mut stream, &topic, 0, -1, 10).await;
+        }
+        until(|| log(&topic, 0).log_end() == first + 5 && !stall.waiting().is_empty()).await;
+        let unflushed = Ask::new(12, vec![(&topic, 0, first)]).send(&mut reader).await;
+        assert_eq!(sizes(&unflushed), [(0, 0, 0)]);
+        assert!(has_no_response(&stream) && log(&topic, 0).high_watermark() == first);
+        if fails {
+            broker
+                .files
+                .inject(Fault::every(Operation::Sync, Effect::Eio).on("events-0"));
+        }
+        drop(stall);
+        let mut answered = Vec::new();
+        for _ in 0..5 {
+            answered.extend(
+                codes(&next_response(&mut stream).await)
+                    .into_iter()
+                    .filter(|(_, code, _)| *code == 0),
+            );
+        }
+        assert_eq!(answered.len() < 5, fails);
+        assert_eq!(log(&topic, 0).high_watermark(), first + answered.len() as i64);
+    }
+}
+
+#[tokio::test]
+async fn producers_that_leave_while_the_disk_stalls_free_their_slots_and_take_bounded_memory() {
+    let broker = TestBroker::new();
+    let topic = broker.add("events", 1);
+    let limits = Limits {
+        max_connections: 8,
+        unflushed_budget_bytes: 4 << 10,
+        ..Limits::default()
+    };
+    let (address, _stop) = broker.serve(limits).await;
+    drop(begin(address, &topic).await);
+    let stall = broker.files.hold_syncs("");
+    let served = async || loop {
+        if let Ok(mut client) = Client::connect(address, "tests").await
+            && client.call(0, &ApiVersionsRequest::default()).await.is_ok()
+        {
+            return client;
+        }
+        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+    };
+    let request = produce_request(&topic, VERSION, -1, vec![(0, batch(1, 10))]);
+    let leave = async {
+        for _ in 0..30 {
+            served().await.send(VERSION, &request).await.unwrap();
+        }
+        served().await
+    };
+    let mut client = tokio::time::timeout(std::time::Duration::from_secs(120), leave)
+        .await
+        .unwrap();
+    assert!(
+        (2..25).contains(&log(&topic, 0).log_end()),
+        "{}",
+        log(&topic, 0).log_end()
+    );
+    drop(stall);
+    let response = produce(&mut client, &topic, VERSION, vec![(0, batch(1, 10))]).await;
+    assert_eq!(codes(&response)[0].1, 0);
+}

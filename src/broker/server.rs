@@ -11,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 use crate::authentication::authentication_log::AuthenticationLog;
 use crate::authentication::sasl::authenticator::Authenticator;
 use crate::broker::Broker;
+use crate::connection::abandoned::AbandonedRequests;
 use crate::fetch::fetch_session::FetchSessions;
 use crate::limits::{Budget, Limits};
 use crate::registry::ApiTable;
@@ -32,6 +33,7 @@ pub(crate) struct Server<S> {
     pub(crate) connections: Arc<ConnectionLimit>,
     pub(crate) budget: Arc<Budget>,
     pub(crate) flusher: Flusher,
+    pub(crate) abandoned: AbandonedRequests,
     pub(crate) sessions: Arc<FetchSessions>,
     pub(crate) authentications: Arc<AuthenticationLog>,
     /// Limits the log lines about rejected requests.
@@ -52,6 +54,7 @@ impl<S: Broker> Server<S> {
             connections: ConnectionLimit::new(limits.max_connections),
             budget: Arc::new(Budget::new(&limits)),
             flusher: Flusher::default(),
+            abandoned: AbandonedRequests::new(limits.unflushed_budget_bytes),
             sessions: Arc::new(FetchSessions::new(
                 limits.fetch_sessions,
                 limits.session_budget_bytes,
@@ -83,6 +86,7 @@ impl<S: Broker> Server<S> {
             connections: Arc::clone(&self.connections),
             budget: Arc::clone(&self.budget),
             flusher: self.flusher.clone(),
+            abandoned: self.abandoned.clone(),
             sessions: Arc::clone(&self.sessions),
             authentications: Arc::clone(&self.authentications),
             rejected_requests: LineLimit::default(),

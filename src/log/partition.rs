@@ -337,6 +337,9 @@ impl PartitionLog {
         let stored = self.log.store_txn_indexes(&mut deleted);
         let closed = stored.and_then(|()| writer.close(&self.log, self.untouched, &*self.clock));
         self.end(Phase::Closed);
+        if closed.is_ok() && self.untouched != Some(self.log.state.lock().extent()) {
+            self.remove_note();
+        }
         closed
     }
 

@@ -188,7 +188,8 @@ impl Volume {
         for size in [1 << 20, 1 << 12, 1] {
             while file.write_all(&vec![0; size]).is_ok() {}
         }
-        assert_eq!(file_system(&self.path).expect("a file system").free_bytes, 0);
+        // XFS goes on reporting a few blocks that no file gets.
+        assert!(file_system(&self.path).expect("a file system").free_bytes < 64 << 10);
         filler
     }
 

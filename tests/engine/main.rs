@@ -14,6 +14,7 @@ mod agreement;
 mod amplification;
 mod authentication;
 mod away;
+mod bad_disk;
 mod careless;
 mod changes;
 mod clock;

@@ -1,6 +1,9 @@
 //! A disk that takes its time with an fsync keeps those waiting who asked for one, and no others.
-use kafka_protocol::messages::CreateTopicsRequest;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use kafka_protocol::messages::offset_commit_request::{
+    OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
+use kafka_protocol::messages::{CreateTopicsRequest, OffsetCommitRequest};
 use tidemark_broker::apis::{text, topic_name};
 use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::task::JoinSet;
@@ -110,4 +113,41 @@ pub fn metric(engine: &Tidemark, name: &str) -> f64 {
         .lines()
         .find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
     value.unwrap_or_else(|| panic!("no {name}")).parse().unwrap()
+}
+
+#[tokio::test]
+async fn commits_that_arrive_together_share_their_flushes_and_keep_their_order() {
+    const COMMITS: i32 = 500;
+    let home = TempDir::new("commits");
+    let engine = Tidemark::engine(home.path(), &["--check-interval", "1h"]);
+    create(&engine, "t", 1, &[]).await;
+    let flushes = || metric(&engine, "tidemark_flush_duration_seconds_count");
+    let mut client = Client::connect(engine.bootstrap(), "tests").await.unwrap();
+    client.commit("billing", "t", 0, 0).await.unwrap();
+    let before = flushes();
+    let hold = engine.http("PUT", "/v1/failpoints/store::before-commit", None);
+    assert_eq!(hold.status, 204, "{}", hold.body);
+    for offset in 1..=COMMITS {
+        let partition = OffsetCommitRequestPartition::default().with_committed_offset(offset.into());
+        let topic = OffsetCommitRequestTopic::default()
+            .with_name(topic_name("t"))
+            .with_partitions(vec![partition]);
+        let commit = OffsetCommitRequest::default()
+            .with_group_id(text("billing").into())
+            .with_topics(vec![topic]);
+        client.send(8, &commit).await.unwrap();
+    }
+    assert_eq!(
+        engine
+            .http("DELETE", "/v1/failpoints/store::before-commit", None)
+            .status,
+        204
+    );
+    for later in (0..COMMITS).rev() {
+        client.receive::<OffsetCommitRequest>(8, later).await.unwrap();
+    }
+    println!("{} flushes", flushes() - before);
+    assert!(flushes() - before <= 25.0, "{}", flushes() - before);
+    let readers = engine.get("/v1/topics/t/readers").to_string();
+    assert!(readers.contains("offset 500"), "{readers}");
 }

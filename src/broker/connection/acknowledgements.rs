@@ -68,10 +68,10 @@ impl<S: Broker> Connection<S> {
         .await
     }
 
-    /// Waits for the flushes of requests that cannot be answered any more. They keep their charges until then, or
-    /// clients that connect again and again would fill the page cache while the disk stalls.
-    pub(super) async fn abandon_all(&mut self) {
-        while self.next_flushed().await.is_some() {}
+    /// Waits until the requests of connections that have ended leave room for another.
+    pub(super) async fn await_abandoned(&mut self) -> Result<(), CloseReason> {
+        self.answer_all().await?;
+        self.transport.unless_gone(self.server.abandoned.room()).await
     }
 
     async fn answer_while(&mut self, goes_on: fn(&Backlog) -> bool) -> Result<(), CloseReason> {
@@ -80,7 +80,8 @@ impl<S: Broker> Connection<S> {
                 Some(next) => next,
                 None => {
                     self.write_amid_backlog(EncodedResponse::none()).await?;
-                    self.next_flushed().await
+                    let flushed = poll_fn(|context| self.backlog.poll_next(context));
+                    self.transport.unless_gone(flushed).await?
                 }
             };
             let Some(next) = next else { break };

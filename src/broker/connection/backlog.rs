@@ -3,7 +3,7 @@ use std::collections::VecDeque;
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 
-use tidemark_log::flush::{MIN_LINGER, Urgency};
+use tidemark_log::flush::{Flusher, MIN_LINGER, Urgency};
 
 use crate::limits::{Budget, Charge, FREE_FRAME_BYTES};
 use crate::produce::produced::Produced;
@@ -17,6 +17,8 @@ const STREAMING_REQUESTS: usize = 5;
 /// Its flushes may linger for as long as its unanswered records take at this rate. So a producer that does wait
 /// after all is not slowed below it, and only a faster one keeps its flushes lingering.
 const STREAMING_BYTES_PER_MS: usize = 50_000;
+/// A producer that had exactly five in flight still waits for its answers for this long, and for four gatherings.
+const WAITS_FOR: Duration = Duration::from_millis(5);
 
 #[derive(Debug)]
 pub(super) struct Unanswered {
@@ -33,6 +35,8 @@ pub(super) struct Backlog {
     record_bytes: usize,
     /// The requests for which the budget had nothing left.
     uncharged: usize,
+    /// When it last had [`STREAMING_REQUESTS`], unless it has had more since.
+    filled: Option<Instant>,
 }
 
 impl Backlog {
@@ -46,13 +50,28 @@ impl Backlog {
     }
 
     /// How urgent the flush of the next request is. A producer that streams gains more from fewer flushes than from
-    /// earlier ones.
-    pub fn urgency(&self) -> Urgency {
+    /// earlier ones, and one that waits for its answers from one flush for all its requests.
+    pub fn urgency(&self, flusher: &Flusher) -> Urgency {
+        if self
+            .filled
+            .is_some_and(|at| at.elapsed() < WAITS_FOR + 4 * flusher.gathering_time())
+        {
+            return Urgency::Gathered;
+        }
         let linger = Duration::from_millis((self.record_bytes / STREAMING_BYTES_PER_MS) as u64);
         match self.requests.len() > STREAMING_REQUESTS && linger >= MIN_LINGER {
             true => Urgency::Within(linger),
             false => Urgency::AtOnce,
         }
+    }
+
+    /// Whether a producer that waits for its answers has sent all that it may.
+    pub fn is_complete(&self) -> bool {
+        self.requests.len() == STREAMING_REQUESTS
+    }
+
+    pub fn weight(&self) -> usize {
+        self.weight
     }
 
     pub fn exceeds_budget(&self) -> bool {
@@ -79,6 +98,9 @@ impl Backlog {
             weight,
             is_charged,
         });
+        if self.requests.len() >= STREAMING_REQUESTS {
+            self.filled = self.is_complete().then_some(received);
+        }
     }
 
     /// Takes the oldest request once it is flushed.

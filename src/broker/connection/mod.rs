@@ -7,12 +7,14 @@
 //! Produce requests are the exception. While one waits for its flush, the next ones are read and appended, so
 //! that they share flushes and their partitions are flushed side by side. Those that arrive together are appended
 //! together and acknowledged together: one write to a file or to the socket costs as much as checking and copying
-//! a small batch.
+//! a small batch. Commits of offsets that arrive together share a flush too.
 //!
 //! Before that comes what its listener demands: a TLS handshake, then a SASL authentication.
+pub(crate) mod abandoned;
 mod acknowledgements;
 mod backlog;
 pub(crate) mod close_reason;
+mod commits;
 pub(crate) mod request_buffer;
 pub mod response_writer;
 pub(crate) mod tls_session;
@@ -45,12 +47,13 @@ use crate::authorization::Permissions;
 use crate::broker::Broker;
 use crate::connection::backlog::Backlog;
 use crate::connection::close_reason::CloseReason;
+use crate::connection::commits::BegunCommit;
 use crate::connection::request_buffer::RequestBuffer;
 use crate::connection::response_writer::{EncodedResponse, ResponseWriter};
 use crate::connection::tls_session::TlsSession;
 use crate::connection::transport::Transport;
 use crate::group_coordinator::ClientIdentity;
-use crate::limits::{AnswerBudget, Charge, FREE_FRAME_BYTES, UNAUTHENTICATED_BYTES};
+use crate::limits::{AnswerBudget, Charge, FREE_ELEMENTS, FREE_FRAME_BYTES, UNAUTHENTICATED_BYTES};
 use crate::produce::pipelined::{self, Ahead};
 use crate::produce::produced::Produced;
 use crate::registry::{ApiEntry, ApiHandler, Call};
@@ -92,6 +95,7 @@ pub(crate) struct Connection<S> {
     fetch: fetch::FetchState,
     ahead: Ahead,
     backlog: Backlog,
+    commits: Vec<BegunCommit>,
 }
 
 impl<S: Broker> Connection<S> {
@@ -118,6 +122,7 @@ impl<S: Broker> Connection<S> {
             fetch: fetch::FetchState::default(),
             ahead: Ahead::new(),
             backlog: Backlog::default(),
+            commits: Vec::new(),
         }
     }
 
@@ -131,9 +136,10 @@ impl<S: Broker> Connection<S> {
         let Err(reason) = self.serve().await;
         if !matches!(reason, CloseReason::Io(_) | CloseReason::Stalled) {
             // Records that were appended are acknowledged, whatever came after them.
+            let _ = self.answer_commits().await;
             let _ = self.answer_all().await;
         }
-        self.abandon_all().await;
+        self.server.abandoned.add(std::mem::take(&mut self.backlog));
         self.count(reason)
     }
 
@@ -154,7 +160,7 @@ impl<S: Broker> Connection<S> {
                 }
                 _ => self.handle(frame).await?,
             }
-            if self.ahead.is_empty() {
+            if self.ahead.is_empty() && self.commits.is_empty() {
                 if self.server.stop.is_cancelled() {
                     return Err(CloseReason::Stopping);
                 }
@@ -435,6 +441,9 @@ impl<S: Broker> Connection<S> {
             answer: AnswerBudget::ordinary(&server.budget),
         };
         if matches!(entry.handler, ApiHandler::Produce) {
+            if server.abandoned.is_full() {
+                Box::pin(self.await_abandoned()).await?;
+            }
             self.append_ahead(&call, &frame);
         }
         let Frame { mut body, charge } = frame;
@@ -444,6 +453,9 @@ impl<S: Broker> Connection<S> {
             ApiHandler::Produce => {
                 let produced = self.produce(&call, body.freeze(), charge).await?;
                 self.backlog.push(produced, started, &server.budget);
+                if self.backlog.is_complete() {
+                    server.flusher.complete();
+                }
                 self.input.reuse_for(length, &server.budget);
                 return Ok(());
             }
@@ -459,8 +471,18 @@ impl<S: Broker> Connection<S> {
             }
             ApiHandler::Decoded(handler) => {
                 let walked = entry.walk(call.version, &body)?;
+                let is_free = length <= FREE_FRAME_BYTES && walked.elements <= FREE_ELEMENTS;
+                let has_next = prefix.key == ApiKey::OffsetCommit as i16
+                    && self.input.has_small_request(ApiKey::OffsetCommit);
+                let is_pipelined = is_free && (has_next || !self.commits.is_empty());
+                if !is_pipelined {
+                    self.answer_commits().await?;
+                }
                 call.charges = vec![charge, server.budget.charge_elements(walked.elements).await];
                 let response = handler(Arc::clone(&server.service), call, body.freeze());
+                if is_pipelined {
+                    return Box::pin(self.begin_commit(response, started, has_next)).await;
+                }
                 let response = async { response.await.map_err(CloseReason::from) };
                 EncodedResponse::whole(self.transport.unless_closed(response).await?)
             }
@@ -488,7 +510,7 @@ impl<S: Broker> Connection<S> {
 
     async fn produce(&mut self, call: &Call, body: Bytes, _charge: Charge) -> Result<Produced, CloseReason> {
         let (server, mut ahead) = (Arc::clone(&self.server), std::mem::take(&mut self.ahead));
-        let urgency = self.backlog.urgency();
+        let urgency = self.backlog.urgency(&server.flusher);
         let produced = self
             .acknowledging(produce::handle(&server, call, &body, &mut ahead, urgency))
             .await;

@@ -61,6 +61,16 @@ impl RequestBuffer {
         self.produce_requests().next().is_some()
     }
 
+    /// Whether the next frame is such a request, has arrived completely, and needs no charge.
+    pub fn has_small_request(&self, key: ApiKey) -> bool {
+        let length = u32::from_be_bytes(self.prefix()) as usize;
+        let next = self
+            .bytes
+            .get(LENGTH_BYTES..)
+            .and_then(|behind| behind.get(..length));
+        length <= FREE_FRAME_BYTES && next.is_some_and(|next| frame::is_request(next, key))
+    }
+
     /// The next frames, as far as they are Produce requests that have arrived completely.
     pub fn produce_requests(&self) -> impl Iterator<Item = &[u8]> {
         let mut rest = &self.bytes[..];

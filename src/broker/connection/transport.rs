@@ -38,6 +38,20 @@ impl Transport {
         }
     }
 
+    /// The same for a wait for the disk. A client that has only closed its own direction may still want its answers, and
+    /// gets them unless the disk stalls.
+    pub(crate) async fn unless_gone<T>(&mut self, work: impl Future<Output = T>) -> Result<T, CloseReason> {
+        let gone = async {
+            tokio::time::sleep(CLOSE_POLL_INTERVAL).await;
+            self.closed_by_peer().await
+        };
+        tokio::select! {
+            biased;
+            done = work => Ok(done),
+            _ = gone => Err(CloseReason::Stalled),
+        }
+    }
+
     async fn closed_by_peer(&mut self) -> CloseReason {
         let has_more = match &mut self.tls {
             None => self.socket.peek(&mut [0]).await.map(|size| size > 0),

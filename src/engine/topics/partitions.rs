@@ -12,6 +12,7 @@ use tidemark_core::reason::Reason;
 use tidemark_core::settings::TopicSettings;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_log::error::LogError;
+use tidemark_log::flush::noted_recovery_point;
 use tidemark_log::fs::files::Files;
 use tidemark_log::fs::handles::HandleCache;
 use tidemark_log::fs::{checkpoints, names};
@@ -189,6 +190,7 @@ impl PartitionOpener {
         let settings = self
             .settings(record, partition)
             .map_err(|error| LogError::malformed(&directory, error.to_string()))?;
+        let noted = (!last_stop.clean).then(|| noted_recovery_point(self.files.as_ref(), &directory));
         let open = OpenLog {
             files: Arc::clone(&self.files),
             directory,
@@ -200,7 +202,7 @@ impl PartitionOpener {
             durability: self.durability,
             log_starts: Arc::clone(&self.log_starts) as Arc<dyn LogStarts>,
             clean: last_stop.clean,
-            recovery_point: last_stop.recovery_point,
+            recovery_point: last_stop.recovery_point.max(noted.flatten().unwrap_or(0)),
             log_start: self.log_starts.get(&record.name, partition),
             producer_expiration_ms: self.producer_expiration_ms,
         };

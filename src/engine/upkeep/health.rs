@@ -12,6 +12,8 @@ use rustix::fs::StatVfsMountFlags;
 use tidemark_core::capacity::FULL_VOLUME_STEPS;
 use tidemark_core::contract::{Health, Volume};
 use tidemark_core::reason::Reason;
+use tidemark_log::fs::files::{DiskFiles, Files as _, OpenMode};
+use tidemark_log::fs::names::META_PROPERTIES;
 
 /// What is watched.
 #[derive(Debug)]
@@ -160,7 +162,7 @@ impl StorageHealth {
             Ok(found) => found,
             Err(error) => return finding(Reason::Corrupt, format!("{logs}: {error}")),
         };
-        if found.read_only {
+        if found.read_only || refuses_writers(&self.logs) {
             return finding(
                 Reason::ReadOnly,
                 format!("the file system of {logs} is read-only"),
@@ -185,6 +187,12 @@ impl StorageHealth {
         }
         Health::healthy()
     }
+}
+
+/// ext4 does not call itself read-only after an error, but opens no file for writing any more.
+fn refuses_writers(logs: &Path) -> bool {
+    let opened = DiskFiles.open(&logs.join(META_PROPERTIES), OpenMode::ReadWrite);
+    opened.is_err_and(|error| error.kind() == std::io::ErrorKind::ReadOnlyFilesystem)
 }
 
 /// Device and inode of a directory; `None` if there is none.

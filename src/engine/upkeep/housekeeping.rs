@@ -60,7 +60,7 @@ pub(crate) struct Housekeeping {
     pub last_volume_bytes: Mutex<Option<i64>>,
     /// The topic that could take the most at the last tick, if all together exceeded the volume.
     pub last_largest: Mutex<Option<String>>,
-    /// The sum of the offsets up to which the closed segments of each log were flushed at the last tick.
+    /// The number of logs at the last tick, plus the offsets up to which their closed segments were flushed.
     pub closed_and_flushed: AtomicI64,
     /// For how many ticks in a row the store or a partition has been out of service.
     pub failed_ticks: AtomicU64,
@@ -318,12 +318,15 @@ impl Housekeeping {
     }
 
     /// Stores the recovery points as soon as a closed segment is flushed. Until then a recovery would take damage
-    /// in it for bytes that never reached the disk.
+    /// in it for bytes that never reached the disk. They also follow the number of logs, because they tell an inspection
+    /// which partitions there have to be.
     fn checkpoint_closed_segments(&self) {
         let mut sum = 0_i64;
         self.each_log(|_, _, log| {
             let active = log.with_profile(|profile, _| profile.active().map(|active| active.base_offset));
-            sum = sum.wrapping_add(log.recovery_point().min(active.unwrap_or(0)));
+            sum = sum
+                .wrapping_add(log.recovery_point().min(active.unwrap_or(0)))
+                .wrapping_add(1);
         });
         if self.closed_and_flushed.swap(sum, Ordering::Relaxed) != sum {
             self.topics

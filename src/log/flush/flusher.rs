@@ -1,17 +1,18 @@
 //! Flushes logs on other threads, for callers that go on meanwhile.
 //!
 //! A log has one flush at a time, and all who ask during it share the next one. Different logs are flushed side
-//! by side, and take turns once there are more of them than threads. Flushes that are not urgent linger, and then
-//! begin together.
+//! by side, and take turns once there are more of them than threads. Flushes that are not urgent gather or linger,
+//! and then begin together.
 use std::collections::{HashMap, VecDeque};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use tokio::sync::oneshot;
 
+use super::gathering::Gathering;
 use super::linger::Linger;
 use crate::error::LogError;
 use crate::partition::PartitionLog;
@@ -23,6 +24,8 @@ const MAX_THREADS: usize = 64;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Urgency {
     AtOnce,
+    /// With [`Flusher::complete`], or else after [`Flusher::gathering_time`].
+    Gathered,
     /// Within this time, because more records are about to come.
     Within(Duration),
 }
@@ -56,19 +59,26 @@ impl Future for Flush {
     }
 }
 
+/// When the next flush of a log begins, the soonest first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Due {
+    Now,
+    Gathered,
+    At(Instant),
+}
+
 #[derive(Debug)]
 struct Waiter {
     offset: i64,
     outcome: oneshot::Sender<Result<(), FlushError>>,
 }
 
-/// What is asked of a log that lingers, is queued or is being flushed.
+/// What is asked of a log that waits, is queued or is being flushed.
 #[derive(Debug, Default)]
 struct Demand {
     offset: i64,
     waiters: Vec<Waiter>,
-    /// When the next flush has to begin.
-    due: Option<Instant>,
+    due: Option<Due>,
 }
 
 #[derive(Debug, Default)]
@@ -78,6 +88,9 @@ struct Queue {
     lingering: HashMap<usize, Arc<PartitionLog>>,
     /// Set while a thread waits to queue the logs that linger.
     linger: Option<Linger>,
+    gathered: HashMap<usize, Arc<PartitionLog>>,
+    /// A thread waits for its end while logs are gathered.
+    gathering: Gathering,
     next: VecDeque<Arc<PartitionLog>>,
     threads: usize,
 }
@@ -88,7 +101,10 @@ fn address(log: &Arc<PartitionLog>) -> usize {
 
 /// Starts flushes on the blocking threads of the caller's runtime. Clones share their threads.
 #[derive(Debug, Clone, Default)]
-pub struct Flusher(Arc<Mutex<Queue>>);
+pub struct Flusher {
+    queue: Arc<Mutex<Queue>>,
+    completed: Arc<Condvar>,
+}
 
 impl Flusher {
     /// Has everything below `offset` flushed, and returns the outcome to wait for.
@@ -107,26 +123,74 @@ impl Flusher {
         self.demand(log, log.log_end(), Urgency::AtOnce, None);
     }
 
+    /// Begins the flushes that are [gathered](Urgency::Gathered).
+    pub fn complete(&self) {
+        if self.queue.lock().gathering.complete() {
+            self.completed.notify_one();
+        }
+    }
+
+    /// How long a gathered flush waits, which follows the time that a flush takes.
+    pub fn gathering_time(&self) -> Duration {
+        self.queue.lock().gathering.time()
+    }
+
     fn demand(&self, log: &Arc<PartitionLog>, offset: i64, urgency: Urgency, waiter: Option<Waiter>) {
         let due = match urgency {
-            Urgency::AtOnce => Instant::now(),
-            Urgency::Within(time) => Instant::now() + time,
+            Urgency::AtOnce => Due::Now,
+            Urgency::Gathered => Due::Gathered,
+            Urgency::Within(time) => Due::At(Instant::now() + time),
         };
-        let (mut queue, key) = (self.0.lock(), address(log));
-        let is_under_way = queue.demands.contains_key(&key) && !queue.lingering.contains_key(&key);
+        let (mut queue, key) = (self.queue.lock(), address(log));
+        let is_waiting = queue.lingering.contains_key(&key) || queue.gathered.contains_key(&key);
+        let is_under_way = queue.demands.contains_key(&key) && !is_waiting;
         let demand = queue.demands.entry(key).or_default();
         demand.offset = demand.offset.max(offset);
         demand.waiters.extend(waiter);
-        demand.due = Some(demand.due.map_or(due, |earlier| earlier.min(due)));
-        if is_under_way {
-            return;
-        }
-        if urgency == Urgency::AtOnce {
+        let is_sooner = demand.due.is_none_or(|earlier| due < earlier);
+        demand.due = demand.due.filter(|_| !is_sooner).or(Some(due));
+        if is_sooner && !is_under_way {
             queue.lingering.remove(&key);
-            queue.next.push_back(Arc::clone(log));
-            self.add_threads(queue, 1);
-        } else {
-            self.let_linger(&mut queue, Arc::clone(log), due);
+            queue.gathered.remove(&key);
+            let is_queued = self.schedule(&mut queue, Arc::clone(log), due);
+            self.add_threads(queue, is_queued.into());
+        }
+    }
+
+    /// Returns whether the log is queued, and so needs a thread.
+    fn schedule(&self, queue: &mut Queue, log: Arc<PartitionLog>, due: Due) -> bool {
+        match due {
+            Due::Gathered => self.gather(queue, log),
+            Due::At(time) if time > Instant::now() => self.let_linger(queue, log, time),
+            Due::Now | Due::At(_) => {
+                queue.next.push_back(log);
+                return true;
+            }
+        }
+        false
+    }
+
+    fn gather(&self, queue: &mut Queue, log: Arc<PartitionLog>) {
+        queue.gathered.insert(address(&log), log);
+        if queue.gathering.join(Instant::now()) {
+            let flusher = self.clone();
+            tokio::task::spawn_blocking(move || flusher.end_gathering());
+        }
+    }
+
+    fn end_gathering(&self) {
+        let mut queue = self.queue.lock();
+        while let Some(end) = queue.gathering.until(Instant::now()) {
+            self.completed.wait_until(&mut queue, end);
+        }
+        let logs = queue.gathered.len();
+        let Queue { gathered, next, .. } = &mut *queue;
+        next.extend(gathered.drain().map(|(_, log)| log));
+        // This thread is awake, and takes the first.
+        if logs > 0 && queue.threads < MAX_THREADS {
+            queue.threads += 1;
+            self.add_threads(queue, logs - 1);
+            self.work();
         }
     }
 
@@ -141,7 +205,7 @@ impl Flusher {
     }
 
     fn end_linger(&self) {
-        let mut queue = self.0.lock();
+        let mut queue = self.queue.lock();
         let rest = |queue: &Queue| queue.linger?.next_wait(queue.lingering.len(), Instant::now());
         while let Some(wait) = rest(&queue) {
             MutexGuard::unlocked(&mut queue, || std::thread::sleep(wait));
@@ -164,24 +228,26 @@ impl Flusher {
     }
 
     fn work(&self) {
-        let mut queue = self.0.lock();
+        let mut queue = self.queue.lock();
         while let Some(log) = queue.next.pop_front() {
             let key = address(&log);
             let demand = queue.demands.entry(key).or_default();
             demand.due = None;
             let wanted = demand.offset;
-            let (outcome, answered) = MutexGuard::unlocked(&mut queue, || match log.commit(wanted) {
-                Ok(()) => (Ok(()), log.flushed_offset().max(wanted)),
-                Err(error) => (Err(FlushError::Failed(Arc::new(error))), wanted),
-            });
+            let began = Instant::now();
+            let (outcome, answered) =
+                MutexGuard::unlocked(&mut queue, || match log.commit_and_note(wanted) {
+                    Ok(()) => (Ok(()), log.flushed_offset().max(wanted)),
+                    Err(error) => (Err(FlushError::Failed(Arc::new(error))), wanted),
+                });
+            queue.gathering.note_flush(began.elapsed());
             let demand = queue.demands.entry(key).or_default();
             let ended = Vec::from_iter(demand.waiters.extract_if(.., |waiter| waiter.offset <= answered));
             if demand.offset <= answered {
                 queue.demands.remove(&key);
-            } else if let Some(due) = demand.due.filter(|due| *due > Instant::now()) {
-                self.let_linger(&mut queue, log, due);
             } else {
-                queue.next.push_back(log);
+                let due = *demand.due.get_or_insert(Due::Now);
+                self.schedule(&mut queue, log, due);
             }
             MutexGuard::unlocked(&mut queue, || {
                 // A connection waits for its oldest request, and so wakes once for all of them.

@@ -19,8 +19,11 @@
 //! also cut off at once: ext4 cannot read them any more once the page cache has dropped them.
 pub(crate) mod flush_state;
 mod flusher;
+mod gathering;
 mod linger;
 mod log_flush;
+pub(crate) mod note;
 
 pub use flusher::{Flush, FlushError, Flusher, Urgency};
 pub use linger::MIN_LINGER;
+pub use note::noted_recovery_point;

@@ -9,8 +9,11 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 
 use crate::error::{LogError, PathContext};
+use crate::fs::checkpoints;
 use crate::fs::files::{FileKind, Files};
-use crate::fs::names::{DirectoryState, PartitionDirectoryName, SegmentFile, SegmentFileName};
+use crate::fs::names::{
+    DirectoryState, PartitionDirectoryName, RECOVERY_POINT_CHECKPOINT, SegmentFile, SegmentFileName,
+};
 
 pub mod compaction;
 pub mod indexes;
@@ -43,12 +46,15 @@ pub struct Report {
     /// inspected.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub marked: Vec<String>,
+    /// The partitions that the checkpoint of the log directory lists, and that have no directory.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub missing: Vec<String>,
 }
 
 impl Report {
     /// Whether nothing is wrong with any partition.
     pub fn is_sound(&self) -> bool {
-        self.partitions.iter().all(PartitionReport::is_sound)
+        self.missing.is_empty() && self.partitions.iter().all(PartitionReport::is_sound)
     }
 }
 
@@ -89,9 +95,24 @@ pub fn inspect(
     partitions.sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
     Ok(Report {
         directory: directory.display().to_string(),
+        missing: paths
+            .first()
+            .filter(|first| *first != directory)
+            .map_or_default(|first| missing(files, first)),
         partitions,
         marked,
     })
+}
+
+/// The partitions that are missing beside the one in this directory.
+fn missing(files: &dyn Files, partition: &Path) -> Vec<String> {
+    let logs = partition.parent().unwrap_or(partition);
+    let listed = checkpoints::read_offsets(files, &logs.join(RECOVERY_POINT_CHECKPOINT)).unwrap_or_default();
+    let listed = listed.into_keys().filter(|(topic, _)| topic != CLUSTER_METADATA);
+    let names = listed.map(|(topic, number)| format!("{topic}-{number}"));
+    names
+        .filter(|name| files.metadata(&logs.join(name)).is_err())
+        .collect()
 }
 
 /// The report on a partition that is a link. One that leads nowhere does not end the inspection of the others.

@@ -8,6 +8,7 @@ use tidemark_core::settings::TopicSettings;
 
 use crate::deleted_markers;
 use crate::error::{LogError, PathContext};
+use crate::flush::note::FLUSHED_OFFSET;
 use crate::fs::files::{FileKind, Files};
 use crate::fs::names::{FileState, PartitionDirectoryName, SegmentFile, SegmentFileName};
 use crate::fs::{checkpoints, names};
@@ -285,6 +286,7 @@ impl Entries {
                     names::PARTITION_METADATA,
                     damage::DAMAGED_RANGES,
                     RESERVED_OFFSETS,
+                    FLUSHED_OFFSET,
                     deleted_markers::DELETED_MARKERS,
                 ]
                 .contains(&entry.name.as_str()) => {}

@@ -394,6 +394,7 @@ fn the_three_segment_table_as_a_plan() {
             directory: String::new(),
             partitions: vec![report],
             marked: vec![],
+            missing: vec![],
         },
         NOW,
     );

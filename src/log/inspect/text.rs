@@ -26,6 +26,13 @@ pub fn render(report: &Report, now_ms: i64) -> String {
         }
         render_partition(&mut text, partition, now_ms);
     }
+    if !report.missing.is_empty() {
+        line!(
+            text,
+            "MISSING, although the checkpoint lists them: {}",
+            report.missing.join(", ")
+        );
+    }
     if !report.marked.is_empty() {
         line!(text, "not inspected: {}", report.marked.join(", "));
     }

@@ -2,6 +2,7 @@
 use super::PartitionLog;
 use crate::error::LogError;
 use crate::flush::flush_state::FlushScope;
+use crate::flush::note;
 use crate::open_log::Durability;
 use crate::phase::Phase;
 
@@ -40,6 +41,25 @@ impl PartitionLog {
     /// As [`PartitionLog::flush`].
     pub fn commit(&self, offset: i64) -> Result<(), LogError> {
         self.flush_to(FlushScope::All, offset)
+    }
+
+    /// The same, and [notes](note) the recovery point.
+    pub(crate) fn commit_and_note(&self, offset: i64) -> Result<(), LogError> {
+        self.commit(offset)?;
+        // The directory of a log that has ended may be another log's.
+        let (_flushing, directory) = (self.log.flushing.lock(), &self.log.directory);
+        if self.phase() == Phase::Open
+            && let Err(error) = note::write(directory.files.as_ref(), &directory.path, self.recovery_point())
+        {
+            tracing::debug!(%error, "cannot note the flushed offset");
+        }
+        Ok(())
+    }
+
+    /// Removes the note of a log that was closed cleanly. One that stays is still true.
+    pub(super) fn remove_note(&self) {
+        let (_flushing, directory) = (self.log.flushing.lock(), &self.log.directory);
+        let _ = directory.files.unlink(&directory.path.join(note::FLUSHED_OFFSET));
     }
 
     fn flush_to(&self, scope: FlushScope, wanted: i64) -> Result<(), LogError> {

@@ -5,7 +5,7 @@
 //! cost of a flush is paid once for many commits. [`Store::write`] returns only when the batch is on stable
 //! storage.
 //!
-//! Retention and start-up never wait for this file to grow. Opening needs no new bytes, a write on a full
+//! Retention and start-up never wait for this file to grow. A file that cannot be opened for lack of space can be read, a write on a full
 //! disk fails with [`StoreError::Full`] and leaves the old state, and a small reserve file beside the store
 //! is given up once so that the very change that frees the disk can still be recorded.
 pub mod format;
@@ -17,7 +17,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::RwLock;
 use redb::{Database, ReadableDatabase, ReadableTable};
@@ -174,6 +174,10 @@ struct StoreState {
     path: PathBuf,
     /// `None` while the file could not be opened after an error, or could not be created on a full disk.
     database: RwLock<Option<Database>>,
+    /// `None` unless the database is the file, and no copy of it.
+    witness: parking_lot::Mutex<Option<rewrite::FlushWitness>>,
+    /// Whether the file is closed, and the disk has all that it shows.
+    is_sound: AtomicBool,
     writer: parking_lot::Mutex<Option<std::thread::JoinHandle<()>>>,
     /// Why the file could not be opened after an error, until it is open.
     failure: parking_lot::Mutex<Option<StoreError>>,
@@ -184,20 +188,25 @@ struct StoreState {
 impl Store {
     /// Opens the store, creating it if it is not there.
     ///
-    /// On a disk too full to create it the store is empty and answers every write with [`StoreError::Full`]
-    /// until there is space: an engine whose disk is full must come up so that retention can free it.
+    /// On a disk too full to create or open it, the store can be read, and answers every write with
+    /// [`StoreError::Full`] until there is space: an engine whose disk is full must come up so that retention can free it.
     pub fn open(path: &Path) -> Result<Self, StoreError> {
-        let database = match sound(path, || writer::open(path)) {
-            Ok(database) => Some(database),
-            Err(StoreError::Full { .. }) if !path.exists() => None,
+        let (database, witness, failure) = match sound(path, || writer::open(path, false)) {
+            Ok((database, witness)) => (Some(database), Some(witness), None),
+            Err(StoreError::Full { .. }) if !path.exists() => (None, None, None),
+            Err(full @ StoreError::Full { .. }) => {
+                (Some(sound(path, || writer::open_copy(path))?), None, Some(full))
+            }
             Err(error) => return Err(error),
         };
-        writer::make_reserve(path);
+        writer::renew_reserve(path);
         let shared = Arc::new(StoreState {
             path: path.to_path_buf(),
             database: RwLock::new(database),
             writer: parking_lot::Mutex::new(None),
-            failure: parking_lot::Mutex::new(None),
+            witness: parking_lot::Mutex::new(witness),
+            is_sound: AtomicBool::new(false),
+            failure: parking_lot::Mutex::new(failure),
             transactions: AtomicU64::new(0),
         });
         let (jobs, receiver) = tokio::sync::mpsc::unbounded_channel();
@@ -251,7 +260,7 @@ impl Store {
         }
     }
 
-    /// Why the store can be neither read nor written since a write has failed.
+    /// Why the store cannot be written, and mostly not read either, since a write has failed.
     pub fn failure(&self) -> Option<StoreError> {
         self.shared.failure.lock().clone()
     }

@@ -126,3 +126,35 @@ fn a_half_made_store_is_made_anew() {
     store.write_blocking(put(Table::Engine, "a", "1")).unwrap();
     assert!(!temporary.path().join("state.redb.creating").exists());
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn only_a_clean_close_spares_the_next_opening_its_rewrite() {
+    let temporary = tempfile::tempdir().unwrap();
+    let (path, mark) = (
+        temporary.path().join("state.redb"),
+        temporary.path().join("state.redb.flushed"),
+    );
+    let modified = || std::fs::metadata(&path).unwrap().modified().unwrap();
+    let is_rewritten = || {
+        let before = modified();
+        rewrite::FlushWitness::open(&path, false).unwrap();
+        assert!(!mark.exists());
+        modified() != before
+    };
+    let backdate = |file: &Path| {
+        std::fs::File::open(file)
+            .unwrap()
+            .set_modified(std::time::UNIX_EPOCH)
+            .unwrap()
+    };
+    Store::open(&path).unwrap().close();
+    assert!(!is_rewritten());
+    // As after a kill.
+    backdate(&path);
+    assert!(is_rewritten());
+    // As after a release that knows no mark.
+    Store::open(&path).unwrap().close();
+    backdate(&path);
+    assert!(is_rewritten());
+}

@@ -4,13 +4,15 @@ use std::io::{self, Write};
 use std::path::Path;
 use std::sync::atomic::Ordering;
 
-use redb::{Database, Durability, ReadableDatabase, ReadableTable, TableDefinition};
+use redb::backends::InMemoryBackend;
+use redb::{Database, Durability, ReadableDatabase, ReadableTable, StorageBackend as _, TableDefinition};
 use tidemark_core::telemetry::failpoints::fail_point;
 use tidemark_core::telemetry::flushes;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::oneshot;
 
-use super::{Batch, Mutation, StoreError, StoreState, format, rewrite, sound};
+use super::rewrite::FlushWitness;
+use super::{Batch, Mutation, StoreError, StoreState, format, sound};
 use crate::fs::files::{DiskFiles, Files as _, OpenMode, with_suffix};
 use crate::fs::private;
 
@@ -100,6 +102,11 @@ fn close(shared: &StoreState) {
     if let Err(error) = closed {
         tracing::error!(%error, "cannot close the state store cleanly");
     }
+    if let Some(witness) = shared.witness.lock().take() {
+        shared
+            .is_sound
+            .store(witness.close(&shared.path), Ordering::Relaxed);
+    }
 }
 
 fn commit_or_recover(shared: &StoreState, batches: &[Batch]) -> Result<(), StoreError> {
@@ -129,14 +136,17 @@ fn commit_or_recover(shared: &StoreState, batches: &[Batch]) -> Result<(), Store
 }
 
 fn ensure_open(shared: &StoreState) -> Result<(), StoreError> {
-    if shared.database.read().is_some() {
+    if shared.witness.lock().is_some() {
         return Ok(());
     }
     let mut database = shared.database.write();
-    let opened = sound(&shared.path, || open(&shared.path));
+    // An attempt may write, and fail to flush.
+    let is_sound = shared.is_sound.swap(false, Ordering::Relaxed);
+    let opened = sound(&shared.path, || open(&shared.path, is_sound));
     // A store that a full disk has no room for yet is empty, and can be read.
     *shared.failure.lock() = opened.as_ref().err().filter(|_| shared.path.exists()).cloned();
-    *database = Some(opened?);
+    let (opened, witness) = opened?;
+    (*database, *shared.witness.lock()) = (Some(opened), Some(witness));
     Ok(())
 }
 
@@ -202,19 +212,13 @@ fn transact(database: &Database, batches: &[Batch]) -> Result<(), redb::Error> {
 }
 
 /// Opens the file, or creates it beside its place and moves it in, so that a crash leaves no half-made store.
-pub(super) fn open(path: &Path) -> Result<Database, StoreError> {
+pub(super) fn open(path: &Path, is_sound: bool) -> Result<(Database, FlushWitness), StoreError> {
     let mut builder = Database::builder();
     builder.set_cache_size(CACHE_BYTES);
     match fs::symlink_metadata(path) {
         Ok(metadata) if metadata.is_file() => {
-            rewrite::durably(path).map_err(|error| classify_io(path, &error))?;
-            let database = builder.open(path).map_err(|error| classify_open(path, error))?;
-            let version = format_version(&database).map_err(|error| classify(path, error))?;
-            format::check(version, FORMAT_VERSION).map_err(|newer| StoreError::Newer {
-                path: path.to_path_buf(),
-                reason: newer.to_string(),
-            })?;
-            return Ok(database);
+            let witness = FlushWitness::open(path, is_sound).map_err(|error| classify_io(path, &error))?;
+            return Ok((checked(path, builder.open(path))?, witness));
         }
         Ok(_) => {
             return Err(StoreError::Unreadable {
@@ -248,7 +252,33 @@ pub(super) fn open(path: &Path) -> Result<Database, StoreError> {
         let _ = fs::remove_file(&temporary);
         return Err(error);
     }
-    builder.open(path).map_err(|error| classify_open(path, error))
+    open(path, true)
+}
+
+/// Opens a copy in memory, for reading while the disk is too full to open the file.
+pub(super) fn open_copy(path: &Path) -> Result<Database, StoreError> {
+    let copy = InMemoryBackend::new();
+    let copied = fs::read(path).and_then(|bytes| {
+        copy.set_len(bytes.len() as u64)?;
+        Ok(copy.write(0, &bytes)?)
+    });
+    copied.map_err(|error| classify_io(path, &error))?;
+    checked(
+        path,
+        Database::builder()
+            .set_cache_size(CACHE_BYTES)
+            .create_with_backend(copy),
+    )
+}
+
+fn checked(path: &Path, opened: Result<Database, redb::DatabaseError>) -> Result<Database, StoreError> {
+    let database = opened.map_err(|error| classify_open(path, error))?;
+    let version = format_version(&database).map_err(|error| classify(path, error))?;
+    format::check(version, FORMAT_VERSION).map_err(|newer| StoreError::Newer {
+        path: path.to_path_buf(),
+        reason: newer.to_string(),
+    })?;
+    Ok(database)
 }
 
 fn format_version(database: &Database) -> Result<u32, redb::Error> {
@@ -262,14 +292,7 @@ fn format_version(database: &Database) -> Result<u32, redb::Error> {
 /// Fills the reserve beside the store, if it is not there and there is ample space.
 pub(super) fn make_reserve(path: &Path) {
     let reserve = with_suffix(path, ".reserve");
-    if reserve.exists() {
-        return;
-    }
-    let ample = path
-        .parent()
-        .and_then(|parent| rustix::fs::statvfs(parent).ok())
-        .is_some_and(|status| status.f_bavail.saturating_mul(status.f_frsize) > 16 * RESERVE_BYTES as u64);
-    if !ample {
+    if reserve.exists() || !has_ample_space(path) {
         return;
     }
     let made = private::create_file(&reserve).and_then(|mut file| {
@@ -279,6 +302,20 @@ pub(super) fn make_reserve(path: &Path) {
     if made.is_err() {
         let _ = fs::remove_file(&reserve);
     }
+}
+
+/// Gives the reserve blocks of its own. Those that it shares with a copy would not come free.
+pub(super) fn renew_reserve(path: &Path) {
+    if has_ample_space(path) {
+        give_up_reserve(path);
+        make_reserve(path);
+    }
+}
+
+fn has_ample_space(path: &Path) -> bool {
+    path.parent()
+        .and_then(|parent| rustix::fs::statvfs(parent).ok())
+        .is_some_and(|status| status.f_bavail.saturating_mul(status.f_frsize) > 16 * RESERVE_BYTES as u64)
 }
 
 /// Gives a full disk a few blocks of the reserve of the store at `path`, for a small file without which nobody
