@@ -13,8 +13,8 @@ use http::HeaderName;
 use tidemark_console::access::ConsoleAccess;
 use tidemark_console::manifests::ManifestFolder;
 use tidemark_console::network::Cidr;
-use tidemark_console::serve::{ConsoleContent, ConsoleExtras, serve};
-use tidemark_console::topic_states::TopicStates;
+use tidemark_console::serve::{CommandWords, ConsoleContent, ConsoleExtras, serve};
+use tidemark_console::statuses::{DirectoryStatuses, StatusSource};
 use tidemark_operator::backend::control_token::ControlToken;
 use tidemark_operator::read_api::ApiRoutes;
 use tidemark_operator::resource::target::Target;
@@ -213,10 +213,10 @@ impl BoundConsole {
     /// to report to the result, which passes each report on to `reporter`.
     pub(crate) fn follow_topics(console: Option<&mut Self>, records: &Path, reporter: Reporter) -> Reporter {
         let Some(console) = console else { return reporter };
-        let states = Arc::new(TopicStates::new(StatusFiles::new(records.to_owned())));
-        console.extras.states = Some(Arc::clone(&states));
+        let statuses = Arc::new(DirectoryStatuses::new(StatusFiles::new(records.to_owned())));
+        console.extras.statuses = StatusSource::Directory(Arc::clone(&statuses));
         Arc::new(move |report: SourceReport| {
-            states.note(&report);
+            statuses.note(&report);
             reporter(report);
         })
     }
@@ -224,7 +224,21 @@ impl BoundConsole {
     /// The same with the flags that its commands need to ask the main storage; without any they name a broker.
     #[must_use]
     pub(crate) fn with_plan_flags(mut self, flags: &str) -> Self {
-        self.extras.plan_flags = (!flags.is_empty()).then(|| flags.to_owned());
+        flags.clone_into(&mut self.extras.commands.flags);
+        self
+    }
+
+    /// The same with all that its commands begin with.
+    #[must_use]
+    pub(crate) fn with_commands(mut self, commands: CommandWords) -> Self {
+        self.extras.commands = commands;
+        self
+    }
+
+    /// The same with the statuses of an operator's Topics.
+    #[must_use]
+    pub(crate) fn with_statuses(mut self, statuses: StatusSource) -> Self {
+        self.extras.statuses = statuses;
         self
     }
 
@@ -296,9 +310,7 @@ impl ConsoleCommand {
             if let Some(topics) = &self.topics {
                 console = console.with_manifests(topics, backend.target());
             }
-            if self.typed.names_backend {
-                console = console.with_plan_flags(&self.typed.words);
-            }
+            console = console.with_plan_flags(&self.typed.words);
             let engine = match backend {
                 Backend::Engine(engine) => Arc::new(engine.client()?),
                 Backend::Kafka(kafka) => {

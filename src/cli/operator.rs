@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use clap::Args;
 use tidemark_console::serve::ConsoleContent;
+use tidemark_console::statuses::StatusSource;
 use tidemark_core::telemetry::clock::SystemClock;
 use tidemark_operator::backend::no_engine::NoEngine;
 use tidemark_operator::source::kubernetes;
@@ -204,7 +205,11 @@ impl Operator {
         if let Some(console) = self.console.bind_before_token().await? {
             let content = engine.clone().map(ConsoleContent::of).unwrap_or_default();
             settings.storages = content.storages.clone();
-            console.with_api(clusters).spawn(content, &serving);
+            let statuses = StatusSource::Operator(Box::new(settings.clone()));
+            console
+                .with_api(clusters)
+                .with_statuses(statuses)
+                .spawn(content, &serving);
         }
 
         let (clock, stop) = (Arc::new(SystemClock::new()), CancellationToken::new());

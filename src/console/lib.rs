@@ -5,16 +5,19 @@
 //!
 //! | part | what it does |
 //! |---|---|
-//! | [`serve`], [`access`], `live`, `assets` | HTTP: routes, who may read, notifications, static files |
-//! | `load` | fetches what a page shows, and no more |
-//! | [`manifests`], [`topic_states`] | a directory of manifests, and which of them are not applied |
+//! | [`serve`], `handlers`, [`access`], `live`, `assets` | HTTP: routes, their answers, who may read, notifications, static files |
+//! | `load`, `kept` | fetch the survey that the commands print, and keep it for an outage |
+//! | [`manifests`], [`statuses`] | a directory of manifests, and the Topics that are not ready |
 //! | `pages` | pure: observations in, HTML out |
-//! | `address`, `precision`, `stops`, `timeline`, `topic_view`, `what_if` | pure: links, bounds, coordinates, the what-if question |
+//! | `address`, `precision`, `stops`, `storage_view`, `timeline`, `topic_view`, `what_if` | pure: links, bounds, what pages are made from, coordinates, the what-if question |
 //!
 //! Every figure is in the page as text. `assets/console.js` only adds live updates, sliders and keys.
 pub mod access;
 mod address;
 mod assets;
+mod content;
+mod handlers;
+mod kept;
 mod live;
 mod load;
 pub mod manifests;
@@ -23,8 +26,9 @@ mod pages;
 mod precision;
 pub mod sandbox;
 pub mod serve;
+pub mod statuses;
 mod stops;
+mod storage_view;
 mod timeline;
-pub mod topic_states;
 mod topic_view;
 mod what_if;

@@ -27,12 +27,6 @@ impl Precision {
         }
     }
 
-    /// Whether a reader with this lag and these figures has a headroom to show. One at the end has no record that
-    /// ages, which does not make its headroom unlimited.
-    pub fn has_headroom(self, lag: Option<i64>, ms: Option<i64>, bytes: Option<i64>) -> bool {
-        lag != Some(0) || (self == Self::Exact && ms.or(bytes).is_some())
-    }
-
     /// How long a reader may stop, and how much may arrive, before it loses a record.
     pub fn headroom(self, ms: Option<i64>, bytes: Option<i64>) -> String {
         let (at_least, about) = (self.hedge("≥ "), self.hedge("≈ "));

@@ -46,6 +46,31 @@ pub fn common(is_age: bool) -> Vec<SliderStop> {
     values.map(|value| SliderStop { value, least: value }).into()
 }
 
+/// Lets a slider reach the value in force, which stands for its outcome, and these `others`.
+pub(crate) fn include(stops: &mut Vec<SliderStop>, in_force: i64, others: impl Iterator<Item = i64>) {
+    // A negative value is no limit.
+    let rank = |value: i64| if value < 0 { i64::MAX } else { value };
+    let own = position(stops, in_force);
+    match stops.get_mut(own) {
+        Some(stop) => stop.value = in_force,
+        None => stops.push(SliderStop {
+            value: in_force,
+            least: 0,
+        }),
+    }
+    for value in others {
+        let place = stops.partition_point(|stop| rank(stop.value) > rank(value));
+        if stops.get(place).is_none_or(|stop| stop.value != value) {
+            let mut least = rank(value);
+            if let Some(above) = place.checked_sub(1).and_then(|place| stops.get_mut(place)) {
+                least = least.min(above.least);
+                above.least = above.least.max(value.saturating_add(1));
+            }
+            stops.insert(place, SliderStop { value, least });
+        }
+    }
+}
+
 /// The index of the stop that has the outcome of `value`; a negative value is no limit.
 pub fn position(stops: &[SliderStop], value: i64) -> usize {
     let found = stops.iter().position(|stop| value < 0 || value >= stop.least);
@@ -88,6 +113,21 @@ mod tests {
             .iter()
             .map(|stop| tidemark_core::units::show_duration_ms(stop.value));
         assert_eq!(shown.collect::<Vec<_>>(), ["4d", "2d", "1d", "29m"]);
+    }
+
+    #[test]
+    fn a_slider_reaches_the_value_in_force_and_the_others() {
+        for (keeping, in_force, others) in [
+            (&[5][..], 70, [20, 40]),
+            (&[], 70, [20, -1]),
+            (&[50, 30], -1, [35, 100]),
+        ] {
+            let mut stops = between(keeping, DURATION_UNITS);
+            include(&mut stops, in_force, others.into_iter());
+            for value in others.into_iter().chain([in_force]) {
+                assert_eq!(stops[position(&stops, value)].value, value, "{stops:?}");
+            }
+        }
     }
 
     proptest! {

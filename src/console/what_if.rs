@@ -80,17 +80,24 @@ impl WhatIf {
         for field in LimitField::ALL {
             let text = address.get(field.parameter);
             if !text.is_empty() {
-                let value = keys::parse_with_units(field.key(), text).map_err(|error| error.to_string())?;
+                let place = if field.is_override() {
+                    "on this partition, "
+                } else {
+                    ""
+                };
+                let value =
+                    keys::parse_with_units(field.key(), text).map_err(|error| format!("{place}{error}"))?;
                 question.limits.push((field, value));
             }
         }
         question.later_ms = match address.get("at").trim_start_matches('+') {
             "" | "now" => 0,
-            text => match units::parse_duration_ms(text) {
-                Ok(later_ms @ 0..) => later_ms,
-                Ok(_) => return Err(format!("seen at “{text}” is in the past; write now, or +2d")),
-                Err(error) => return Err(format!("seen at “{text}” {error}")),
-            },
+            text if text.starts_with('-') => {
+                return Err(format!("seen at “{text}” is in the past; write now, or +2d"));
+            }
+            text => units::parse_duration_ms(text)
+                .map_err(|error| format!("seen at “{text}” {error}"))?
+                .max(0),
         };
         Ok(question)
     }

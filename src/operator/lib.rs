@@ -10,6 +10,7 @@ pub mod backend;
 mod backoff;
 mod cluster;
 pub mod events;
+pub mod freeing_steps;
 pub mod lease;
 pub mod metrics;
 mod notes;

@@ -19,6 +19,7 @@ mod broker;
 mod cells;
 mod checkpoints;
 mod deleted_markers;
+mod failing_disk;
 mod guard;
 mod kcat;
 mod lost_end;

@@ -51,19 +51,27 @@ impl Scene {
         self.runtime
             .block_on(self.client.create_topic(&new, Some(1)))
             .unwrap();
+        let now_ms = SystemClock::new().wall_ms();
+        self.produce(
+            topic,
+            (0..100).map(|batch| if batch < 70 { now_ms - age_ms } else { now_ms }),
+            record_bytes,
+        );
+        self.commit(topic, 700);
+    }
+
+    /// Ten records for each of these times.
+    fn produce(&self, topic: &str, times_ms: impl IntoIterator<Item = i64>, record_bytes: usize) {
         let mut wire = self
             .runtime
             .block_on(Client::connect(self.kafka.bootstrap(), "test"))
             .unwrap();
-        let now_ms = SystemClock::new().wall_ms();
-        for batch in 0..100 {
-            let at_ms = if batch < 70 { now_ms - age_ms } else { now_ms };
+        for at_ms in times_ms {
             let records = Vec::from_iter((0..10).map(|_| ClientRecord::new(at_ms, vec![7; record_bytes])));
             eventually("a batch to be taken", TIMEOUT, || {
                 self.runtime.block_on(wire.produce(topic, 0, &records))
             });
         }
-        self.commit(topic, 700);
     }
 
     fn commit(&self, topic: &str, offset: i64) {

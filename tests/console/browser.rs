@@ -71,7 +71,8 @@ fn everything_works_by_keyboard(browser: &mut Browser) {
     }
     browser.on("focus", "#retention-ms-slider");
     for (keys, start, verdict) in [
-        ("ArrowRight", 100, "applies safely"),
+        // The first stop is the advised value.
+        ("ArrowRight ArrowRight", 100, "applies safely"),
         ("ArrowRight", 200, "leaves little headroom"),
         ("ArrowRight", 300, "is blocked"),
         ("ArrowLeft", 200, "leaves little headroom"),

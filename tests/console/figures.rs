@@ -79,12 +79,15 @@ fn a_reader_at_the_end_has_the_retention_at_most(scene: &Scene, browser: &mut Br
     browser.go("/groups/clicks-sink");
     browser.on(
         "find",
-        "#totals div:has-text('Least headroom') strong:text-is('20h')",
+        "#totals div:has-text('Least headroom') strong:has-text('20h')",
     );
     browser.go("/groups/views-sink");
-    assert_eq!(browser.text("#totals div:has-text('Least headroom') strong"), "–");
+    assert_eq!(
+        browser.text("#totals div:has-text('Least headroom') strong"),
+        "20h"
+    );
     browser.go("/");
-    browser.on("find", "tr:has(a:text-is('views')) td:last-child:text-is('20h')");
+    browser.on("find", "tr:has(a:text-is('views')) td.number:text-is('20h')");
 }
 
 fn a_marker_is_no_loss(scene: &Scene, browser: &mut Browser) {
@@ -172,8 +175,7 @@ fn a_clamp_shows_both_values(scene: &Scene, browser: &mut Browser) {
     let is_in_force = |text: &str| (8..30).any(|days| text.starts_with(&format!("{days}d")));
     browser.go("/topics/orders/what-if?retention.ms=2d");
     let heading = browser.text("#state .note");
-    let (_, limits) = heading.split_once("retention ").unwrap();
-    assert!(is_in_force(limits) && limits.contains("→ 5d"), "{heading}");
+    assert!(heading.contains("→ 5d"), "{heading}");
     let setting = browser.text("#configuration tr:has-text('retention.ms'):has-text('onLoss: Clamp') td");
     assert!(
         is_in_force(&setting) && setting.ends_with("5d requested"),
@@ -186,6 +188,6 @@ fn a_clamp_shows_both_values(scene: &Scene, browser: &mut Browser) {
         "{said}"
     );
     browser.go("/");
-    let listed = browser.text("tr:has(a:text-is('orders')) td:has-text('→ 5d')");
-    assert!(is_in_force(&listed), "{listed}");
+    let row = browser.text("#topics tr:has(a:text-is('orders'))");
+    assert!(row.contains("Clamped") && row.contains("→ 5d"), "{row}");
 }

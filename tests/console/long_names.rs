@@ -54,7 +54,7 @@ pub fn are_shown_under_run(cluster: &Cluster) {
     for word in ["shipments", "returns"] {
         browser.on(
             "find",
-            &format!("#topics tr:has-text('{word}') .mark:text-is('declared')"),
+            &format!("#topics tr:has-text('{word}') .mark:has-text('Applied')"),
         );
         // The page says so for the file alone, and only a topic that was adopted is deleted.
         let path = format!("/v1/topics/{}", topic(word));

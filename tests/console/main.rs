@@ -12,12 +12,14 @@
 )]
 
 mod access;
+mod agreement;
 mod api;
 mod browser;
 mod chromium;
 mod figures;
 mod kafka;
 mod long_names;
+mod outage;
 mod pages;
 mod promises;
 mod sandbox;

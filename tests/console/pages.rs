@@ -10,17 +10,7 @@ const TIGHT: &str = "applies, but leaves little headroom";
 
 /// Path, status and texts. `{}` stands for a hostile text.
 const PAGES: &[(&str, u16, &[&str])] = &[
-    (
-        "/",
-        200,
-        &[
-            "orders",
-            "billing",
-            "lag 750",
-            "1 topic",
-            "next retention pass in",
-        ],
-    ),
+    ("/", 200, &["orders", "billing", "lag 750", "1 declared"]),
     ("/?q={}", 200, &["No topic has “&lt;script"]),
     ("/?sort=wrong&page=x&q=ORD", 200, &["lag 750"]),
     ("/?page=18446744073709551615", 200, &["Previous"]),
@@ -34,6 +24,7 @@ const PAGES: &[(&str, u16, &[&str])] = &[
             "200 to 299",
             "30d",
             "TopicCreated",
+            "Next retention pass",
         ],
     ),
     ("/topics/orders/0?axis=bytes&{}={}", 200, &["billing (250)"]),
@@ -89,6 +80,9 @@ const QUESTIONS: &[(&str, &[&str])] = &[
     ("retention.ms=7days", &["write 7d"]),
     ("retention.ms={}", &["is not a whole number"]),
     ("at=-1", &["is in the past"]),
+    ("at=-2d", &["is in the past"]),
+    ("partition.retention.ms=7days", &["on this partition, "]),
+    ("retention.ms=30d", &["This changes nothing"]),
     ("at=9223372036854775807", &["after the year 9999"]),
 ];
 
@@ -174,9 +168,9 @@ fn the_verdict_follows_the_policy_of_the_topic() {
             &scene.console,
             &format!("/?sort={sort}"),
             200,
-            &["2 topics · 1 pending change"],
+            &["1 pending change"],
         );
-        let (_, table) = page.split_once("<table").unwrap();
+        let (_, table) = page.split_once("<table id=\"topics\"").unwrap();
         assert_eq!(
             table.find("/topics/orders") < table.find("/topics/audit"),
             is_orders_first,
@@ -197,7 +191,8 @@ fn an_engine_that_does_not_answer_leaves_the_last_data_with_its_age() {
         200,
         &["does not answer", "This data is ", "class=\"stale\"", "orders"],
     );
-    assert_shows(&address, "/readers", 502, &["does not answer"]);
+    assert_shows(&address, "/readers", 200, &["does not answer", "billing"]);
+    assert_shows(&address, "/topics/orders", 502, &["does not answer"]);
 }
 
 #[test]

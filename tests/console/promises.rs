@@ -97,7 +97,7 @@ fn a_compacted_log_shows_its_gaps_and_what_holds_it() {
 
     let mut browser = Browser::start(&scene.console);
     browser.open("/", json!({}));
-    browser.on("find", "tr:has-text('by key'):has-text('lag ≤ ')");
+    browser.on("find", "tr:has-text('compact'):has-text('lag ≤ ')");
     browser.open("/topics/orders", json!({}));
     for text in [
         "Tombstones are kept for billing",

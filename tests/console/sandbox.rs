@@ -94,6 +94,20 @@ fn the_stories_are_played_on_a_real_engine() {
         click(&mut browser, "Apply", logged);
     }
 
+    let padded = format!(
+        "{}# {}",
+        manifest.as_str().unwrap().replace("2d", "4d"),
+        "x".repeat(20_000)
+    );
+    for (text, logged) in [(padded, "3d → 4d"), ("x".repeat(1 << 20), "shorten it")] {
+        browser.fill("#manifest", &text);
+        click(&mut browser, "Apply", logged);
+    }
+    browser.go("/disks");
+    browser.on("find", "tr:has-text('orders')");
+    browser.go("/topics/orders/what-if?retention.ms=5d");
+    assert_eq!(browser.run_offered_plan(files.path()).0, 0);
+
     browser.open("/topics/orders", json!({"scripts": false}));
     for (button, logged) in [
         ("Start over", "committed offset 30"),

@@ -71,7 +71,11 @@ fn pages_stay_small_however_much_there_is() {
     let pids = [console.pid(), engine.process().pid()];
     println!("10,000 topics, 1,000 partitions, {segments} segments; CPU a page in this build:");
     for (path, status, texts) in [
-        ("/", 200, &["10000 topics", "Page 1 of 100", "/topics/long"][..]),
+        (
+            "/",
+            200,
+            &["<strong>10000</strong>", "Page 1 of 100", "/topics/long"][..],
+        ),
         ("/?sort=name&page=99", 200, &["t9999", "1000 partitions"]),
         ("/topics/wide/999?retention.ms=1h", 200, &["g0 (0)"]),
         (

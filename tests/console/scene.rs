@@ -7,7 +7,7 @@ use crate::support::ports::free_port;
 use crate::support::process::{ProcessGuard, Start};
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Reply, Tidemark, request, tidemark};
-use crate::support::wait::{TIMEOUT, until};
+use crate::support::wait::{TIMEOUT, eventually, until};
 
 pub const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 
@@ -135,6 +135,16 @@ pub fn console_of(control: &str, logs: &Path) -> (ProcessGuard, String) {
     (serving(&command.named("console"), &address, logs), address)
 }
 
+/// A page that is not the kept copy of a console that still waits for its storage, as it may on a busy machine.
+#[track_caller]
+pub fn fresh(address: &str, path: &str) -> Reply {
+    eventually(path, TIMEOUT, || {
+        let reply = request(address, "GET", path, None, None).unwrap();
+        let is_late = reply.body.contains("class=\"late old\"") && !reply.body.contains("class=\"stale\"");
+        if is_late { Err(reply.body) } else { Ok(reply) }
+    })
+}
+
 /// Checks the status, the security headers and these texts of a page; returns the page.
 #[track_caller]
 pub fn assert_shows(address: &str, path: &str, status: u16, texts: &[&str]) -> String {
@@ -142,7 +152,7 @@ pub fn assert_shows(address: &str, path: &str, status: u16, texts: &[&str]) -> S
         status: found,
         head,
         body,
-    } = request(address, "GET", path, None, None).unwrap();
+    } = fresh(address, path);
     assert_eq!(found, status, "{path}: {body}");
     for header in [
         "content-security-policy: default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; \

@@ -55,7 +55,7 @@ pub struct EngineFlags {
     /// A file with the bearer token of the control API; required for an address that is not loopback. Without
     /// it, an engine with access rules or with logins on all listeners keeps a token in its data directory
     #[arg(long, env = "TIDEMARK_CONTROL_TOKEN_FILE", value_name = "FILE")]
-    control_token_file: Option<PathBuf>,
+    pub(crate) control_token_file: Option<PathBuf>,
     /// Serve the control API to other machines without TLS; its token can then be read on the network
     #[arg(long, env = "TIDEMARK_CONTROL_PLAINTEXT")]
     control_plaintext: bool,

@@ -102,8 +102,6 @@ pub struct PlanWords {
     pub reader_words: String,
     /// All flags but those of the control API, which `run --kafka` serves itself.
     pub of_cluster: String,
-    /// Whether they say where the backend is, which a variable may do instead.
-    pub names_backend: bool,
 }
 
 impl PlanWords {
@@ -147,9 +145,6 @@ impl PlanWords {
             words: words.join(" "),
             reader_words: reader_words.join(" "),
             of_cluster: Vec::from_iter(of_cluster.cloned()).join(" "),
-            names_backend: ["kafka", "command_config", "control"]
-                .iter()
-                .any(|id| given.has(id)),
         }
     }
 }

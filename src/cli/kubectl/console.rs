@@ -3,10 +3,11 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 
 use clap::Args;
-use tidemark_console::serve::ConsoleContent;
+use tidemark_console::serve::{CommandWords, ConsoleContent};
+use tidemark_console::statuses::StatusSource;
 use tokio_util::sync::CancellationToken;
 
-use super::storages::SelectedStorages;
+use super::storages::Installation;
 use crate::console::BoundConsole;
 use crate::{ExitStatus, output};
 
@@ -23,8 +24,16 @@ pub(super) struct LocalConsole {
 
 impl LocalConsole {
     /// Serves until SIGTERM or SIGINT.
-    pub async fn serve(self, storages: SelectedStorages) -> anyhow::Result<ExitStatus> {
+    pub async fn serve(self, installation: &Installation, kubectl: String) -> anyhow::Result<ExitStatus> {
+        let storages = installation.storages().await?;
         let console = BoundConsole::local(self.port.unwrap_or(0)).await?;
+        let console = console
+            .with_statuses(StatusSource::Remote(Box::new(installation.api.clone())))
+            .with_commands(CommandWords {
+                engine_program: Some(installation.program_in_pod(&kubectl)),
+                kubectl: Some(kubectl),
+                ..CommandWords::default()
+            });
         let console =
             console.with_control_token(storages.clusters.first().map(|(_, api)| api.token().clone()));
         let url = format!("http://{}", console.address);

@@ -137,7 +137,7 @@ impl PluginCommand {
             }
             Self::Console(console) => {
                 let installation = Installation::find(cluster).await?;
-                console.serve(installation.storages().await?).await
+                console.serve(&installation, cluster.kubectl()).await
             }
             Self::Plan(mut view) => {
                 let installation = Installation::find(cluster).await?;

@@ -3,7 +3,7 @@ use std::collections::BTreeSet;
 
 use anyhow::bail;
 use tidemark_core::storage::Storage as _;
-use tidemark_core::storage::inspect::ClusterSurvey;
+use tidemark_core::storage::inspect::StorageSurvey;
 use tidemark_core::survey::SurveyQuery;
 use tidemark_operator::backend::engine_survey;
 
@@ -50,7 +50,7 @@ async fn poll_named(installation: &Installation, topics: &[String]) -> anyhow::R
             Some(problem) => Err(problem.clone()),
             None if !cluster.topics.iter().any(is_wanted) => continue,
             None => api
-                .get::<ClusterSurvey>("/v1/survey")
+                .get::<StorageSurvey>("/v1/survey")
                 .await
                 .map_err(|error| error.to_string()),
         };
@@ -58,7 +58,7 @@ async fn poll_named(installation: &Installation, topics: &[String]) -> anyhow::R
             .as_ref()
             .is_ok_and(|cluster| cluster.survey.is_conclusive());
         let problems = match surveyed {
-            Ok(ClusterSurvey { mut survey, .. }) => {
+            Ok(StorageSurvey { mut survey, .. }) => {
                 survey.topics.retain(|topic| is_wanted(&topic.name));
                 for mut row in PolledRows::from_survey(&survey).rows {
                     row.cluster = Some(name.clone());

@@ -6,6 +6,7 @@ use anyhow::{Context as _, bail};
 use k8s_openapi::api::core::v1::Pod;
 use kube::{Client, ResourceExt as _};
 use tidemark_core::storage::StorageError;
+use tidemark_core::telemetry::text::{flag_with, shell_word};
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::read_api::clusters::{IndexedCluster, StorageIndex};
 
@@ -73,6 +74,15 @@ impl Installation {
             self.pod.name_any()
         ));
         self
+    }
+
+    /// What runs `tidemark` in the engine's container, which alone has the control token.
+    pub fn program_in_pod(&self, kubectl: &str) -> String {
+        format!(
+            "{kubectl} {} exec -it {} -c engine -- /tidemark",
+            flag_with("namespace", &self.pod.namespace().unwrap_or_default()),
+            shell_word(&self.pod.name_any())
+        )
     }
 
     /// What the pod has.

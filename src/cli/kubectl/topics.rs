@@ -1,9 +1,7 @@
 //! `kubectl tidemark topics`: the topics of the engine, or the declared topics of one KafkaCluster.
 use anyhow::bail;
-use kube::ResourceExt as _;
 use tidemark_core::contract::PolicyRules;
 use tidemark_core::survey::CommandLines;
-use tidemark_core::telemetry::text::{flag_with, shell_word};
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::read_api::clusters::IndexedCluster;
 
@@ -29,12 +27,7 @@ pub(super) async fn show(
         bail!("{source}: {problem}");
     }
     let page = view.ask(api, PolicyRules::default()).await?;
-    // Only the engine's container has its control token.
-    let in_the_pod = format!(
-        "{kubectl} {} exec -it {} -c engine -- /tidemark",
-        flag_with("namespace", &installation.pod.namespace().unwrap_or_default()),
-        shell_word(&installation.pod.name_any())
-    );
+    let in_the_pod = installation.program_in_pod(kubectl);
     let flags = view.flags_for(page.address.as_deref());
     let lines = CommandLines {
         program: cluster.map_or(in_the_pod.as_str(), |_| "tidemark"),

@@ -123,24 +123,7 @@ impl PolledRows {
 }
 
 fn row(topic: &str, reader: &ReaderSurvey, position: &PositionSurvey) -> ReaderRow {
-    let mut causes: Vec<String> = position.unknown.iter().map(ToString::to_string).collect();
-    match (position.position, position.unseen_offsets()) {
-        (None, _) | (_, 0) => {}
-        (Some(offset), 1) => causes.push(format!(
-            "lost at most 1: the deleted offset {offset} may have been a transaction's marker"
-        )),
-        (Some(offset), count) => causes.push(format!(
-            "lost at most {count}: the deleted offsets from {offset} on may have been transaction markers"
-        )),
-    }
-    if let Some(skipped) = &position.skipped {
-        causes.push(format!("may have skipped from offset {} on", skipped.start));
-    }
-    if position.is_out_of_range {
-        causes.push(
-            "its commit is a deleted marker, so auto.offset.reset=latest skips its unread records".to_owned(),
-        );
-    }
+    let causes = position.causes();
     ReaderRow {
         topic: topic.to_owned(),
         partition: position.partition,
@@ -151,8 +134,7 @@ fn row(topic: &str, reader: &ReaderSurvey, position: &PositionSurvey) -> ReaderR
         is_age_bound: position.is_age_bound,
         headroom_ms: position.shown_headroom_ms(),
         headroom_bytes: position.headroom_bytes,
-        at_risk: (reader.at_risk && position.lag != Some(0))
-            || (position.shown_headroom_ms() == Some(0) && !position.is_assumed()),
+        at_risk: reader.is_at_risk_on(position),
         kept_bytes: position.kept_bytes,
         open_transaction: position.open_transaction,
         live: reader.live,

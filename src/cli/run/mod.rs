@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use clap::Args;
-use tidemark_console::serve::ConsoleContent;
+use tidemark_console::serve::{CommandWords, ConsoleContent};
 use tidemark_core::contract::FollowedRules;
-use tidemark_core::telemetry::text::shell_word;
+use tidemark_core::telemetry::text::flag_with;
 use tidemark_engine::{Engine, EngineError, Platform, Starting};
 use tidemark_operator::backend::control_token::ControlToken;
 use tidemark_operator::backend::engine::ControlClient;
@@ -142,6 +142,7 @@ impl Run {
         let mut console = console.map(|console| console.with_manifests(&self.topics, Target::Engine));
         let (data, clock) = (config.data.clone(), Arc::clone(&config.clock));
         let safety_margin = config.check_interval;
+        let bootstrap = (config.listen.port() > 0).then(|| reachable(config.listen).to_string());
         let platform = Platform::of(&config);
         let starting = Starting::begin(config, platform)
             .await
@@ -169,13 +170,18 @@ impl Run {
         let stop = CancellationToken::new();
         let reporter = BoundConsole::follow_topics(console.as_mut(), &settings.records, reporter());
         let browse = console.as_ref().map(|console| console.address);
-        let console = console.map(|console| match control {
-            USUAL_CONTROL => console,
-            _ => console.with_plan_flags(&format!(
-                "--control {}",
-                shell_word(&reachable(control).to_string())
-            )),
+        let address =
+            (control != USUAL_CONTROL).then(|| flag_with("control", &reachable(control).to_string()));
+        let token = self.engine.control_token_file.as_ref().map(|file| {
+            let file = std::path::absolute(file).unwrap_or_else(|_| file.clone());
+            flag_with("control-token-file", &file.to_string_lossy())
         });
+        let commands = CommandWords {
+            flags: Vec::from_iter(address.into_iter().chain(token)).join(" "),
+            bootstrap,
+            ..CommandWords::default()
+        };
+        let console = console.map(|console| console.with_commands(commands));
         let browsing = console.map(|console| console.spawn(ConsoleContent::of(Arc::clone(&client)), &stop));
         let source = DirectorySource::new(settings, client, clock, reporter);
         let rules = source.rules();

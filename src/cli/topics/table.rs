@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use tidemark_core::deletion::describe_pending;
 use tidemark_core::survey::{
-    CommandLines, FindingKind, KeptBy, MIN_DIAGNOSED_BYTES, NoSafeValue, ReaderSurvey, RetentionAdvice,
+    CommandLines, FindingKind, KeptBy, MIN_DIAGNOSED_BYTES, NoSafeValue, RetentionAdvice, ShownHeadroom,
     SurveyProblem, TopicFinding, TopicSurvey, TrimAdvice, render,
 };
 use tidemark_core::telemetry::short_names::ShortNames;
@@ -361,7 +361,7 @@ fn on_disk(topics: &[&TopicSurvey], findings: &[TopicFinding], now_ms: i64) -> V
 fn slowest(topic: &TopicSurvey, readers: &ShortNames) -> String {
     let Some(reader) = topic.slowest() else {
         return match topic.counted().next() {
-            _ if may_hide_readers(topic) => unknown(),
+            _ if topic.may_hide_readers() => unknown(),
             None => "no readers".to_owned(),
             Some(_) if topic.counted().any(|reader| reader.lag().is_none()) => unknown(),
             Some(_) => "none behind".to_owned(),
@@ -381,41 +381,30 @@ fn slowest(topic: &TopicSurvey, readers: &ShortNames) -> String {
 }
 
 fn headroom(topic: &TopicSurvey) -> String {
-    let limits = [
-        topic.headroom_ms().map(about_duration_ms),
-        topic
-            .headroom_bytes()
-            .map(|bytes| format!("~{}", about_bytes(bytes))),
-    ];
-    let limits = limits.into_iter().flatten().collect::<Vec<_>>().join(" or ");
-    match topic
-        .counted()
-        .filter(|reader| reader.is_reported())
-        .map(ReaderSurvey::lost)
-        .fold(0, i64::saturating_add)
-    {
-        0 if topic.headroom_ms() == Some(0) => painted(BAD, "at risk"),
-        0 if limits.is_empty()
-            && (may_hide_readers(topic) || topic.counted().any(|reader| reader.lag().is_none())) =>
-        {
-            unknown()
+    match topic.headroom() {
+        ShownHeadroom::Lost {
+            offsets,
+            is_bound: true,
+        } => painted(BAD, &format!("lost at most {offsets}")),
+        ShownHeadroom::Lost { offsets, .. } => painted(BAD, &format!("lost {offsets}")),
+        ShownHeadroom::AtRisk => painted(BAD, "at risk"),
+        ShownHeadroom::Unknown => unknown(),
+        ShownHeadroom::Unlimited => none(),
+        ShownHeadroom::Left {
+            ms,
+            bytes,
+            is_bound,
+            is_partial,
+        } => {
+            let bytes = bytes.map(|bytes| format!("~{}", about_bytes(bytes)));
+            let limits = Vec::from_iter(ms.map(about_duration_ms).into_iter().chain(bytes)).join(" or ");
+            match (is_partial, is_bound) {
+                (true, _) => painted(PARTLY, &format!("{limits}, partly unknown")),
+                (false, true) => format!("at least {limits}"),
+                (false, false) => limits,
+            }
         }
-        0 if limits.is_empty() => none(),
-        0 if may_hide_readers(topic) => painted(PARTLY, &format!("{limits}, partly unknown")),
-        0 if topic.counted().any(ReaderSurvey::is_age_bound) => format!("at least {limits}"),
-        0 => limits,
-        lost if topic.compacted || topic.counted().any(ReaderSurvey::is_loss_bound) => {
-            painted(BAD, &format!("lost at most {lost}"))
-        }
-        lost => painted(BAD, &format!("lost {lost}")),
     }
-}
-
-/// Whether a reader may be further behind than is shown.
-fn may_hide_readers(topic: &TopicSurvey) -> bool {
-    topic.partitions.is_empty()
-        || topic.lowest_safe_ms == Err(NoSafeValue::IncompleteReaders)
-        || topic.counted().any(ReaderSurvey::is_headroom_unknown)
 }
 
 fn unknown() -> String {

@@ -30,7 +30,7 @@ function morph(node, fresh) {
   while (node.childNodes.length > children.length) node.lastChild.remove();
 }
 
-// A frozen broker fails a request only after a long deadline, so the page itself counts the age of its data.
+// The page itself counts the age of its data, because the console may be frozen too.
 // It is not live while an answer is overdue, nor with data that is older than a few polls.
 const MAX_WAIT_MS = 4000;
 const MAX_LIVE_AGE_MS = 30000;
@@ -112,6 +112,8 @@ document.addEventListener("visibilitychange", () => {
 let soon;
 function ask(form) {
   clearTimeout(soon);
+  // The verdict on the former value goes at once. The answer has no such attribute.
+  byId("verdict").ariaBusy = "true";
   const url = new URL(form.action);
   url.search = new URLSearchParams([...new FormData(form)].filter(([, value]) => value));
   history.replaceState(null, "", url);

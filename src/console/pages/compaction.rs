@@ -56,7 +56,7 @@ pub fn notes(view: &TopicView) -> Markup {
                 @let is_long = on.behind_ms.is_some_and(|ms| ms > LONG_TRANSACTION_MS);
                 p class=(if is_long { "banner partly" } else { "note" }) {
                     strong { "A transaction is open from offset " (offset) ". " }
-                    (widgets::reader_link(&reader.name, &view.address))
+                    (widgets::reader_link(&reader.name, view.address()))
                     " has reached it, and with read_committed gets no further until it ends."
                 }
             }
@@ -71,7 +71,7 @@ pub fn notes(view: &TopicView) -> Markup {
 fn slowest(view: &TopicView) -> Markup {
     html! {
         @match view.positions().first().filter(|(reader, _)| reader.ignored.is_none()) {
-            Some((reader, _)) => (widgets::reader_link(&reader.name, &view.address)),
+            Some((reader, _)) => (widgets::reader_link(&reader.name, view.address())),
             None => "a reader",
         }
     }

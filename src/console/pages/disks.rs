@@ -1,49 +1,37 @@
 //! The brokers and their disks: how full each is, what keeps the bytes of its largest topics, and what frees them.
 use axum::http::StatusCode;
 use maud::{Markup, html};
-use tidemark_core::survey::{DirectorySurvey, FreeingStep, SharedStep, TopicOnDisk};
+use tidemark_core::survey::{DirectorySurvey, TopicOnDisk};
 use tidemark_core::units::about_bytes;
+use tidemark_operator::freeing_steps::{self, StepList};
 
+use super::figures::saving;
 use super::{Page, widgets};
 use crate::address::PageAddress;
+use crate::precision::Precision;
+use crate::storage_view::StorageView;
 
 /// The largest topics of a directory that are listed, and as many of those that free most.
 const MAX_TOPICS: usize = 10;
 
-/// The page. It is not live, because every topic is surveyed for it. `flags` is what a command needs to reach the storage.
-pub(crate) fn page(
-    directories: &[DirectorySurvey],
-    problems: &[String],
-    full_volume: Option<&str>,
-    address: &PageAddress,
-    flags: &str,
-    is_engine: bool,
-) -> Page {
+/// The page.
+pub(crate) fn page(view: &StorageView) -> Page {
+    let (directories, address, lines) = (&view.surveyed.directories, &view.address, view.commands.lines());
     let shown = Vec::from_iter(
         directories
             .iter()
             .map(|one| (one, one.leading_topics(MAX_TOPICS))),
     );
-    let steps = SharedStep::of_topics(shown.iter().flat_map(|(_, topics)| topics.iter().copied()));
-    let about = if is_engine { "" } else { "≈ " };
+    let topics = Vec::from_iter(shown.iter().flat_map(|(_, topics)| topics.iter().copied()));
+    let (is_engine, about) = (view.precision == Precision::Exact, view.precision.hedge("≈ "));
     let content = html! {
         h1 { "Disks" }
-        @if let Some(problem) = full_volume { p.banner.bad { (widgets::with_code(problem)) } }
-        (widgets::incomplete(problems))
+        @if let Some(problem) = view.surveyed.survey.full_volume() { p.banner.bad { (widgets::with_code(problem)) } }
+        (widgets::incomplete(&view.problems()))
         @if directories.is_empty() { p.card { "This server does not report the log directories of its brokers." } }
-        @else if !is_engine { (brokers(directories)) }
-        @if !steps.is_empty() {
-            section #steps .card {
-                h2 { "What frees space" }
-                p.note { "These steps delete nothing that a known reader has yet to read. What they delete cannot be read again." }
-                @for shared in &steps { (step(shared, flags)) }
-                @if steps.iter().any(|one| one.step.trim_older_than_ms.is_some()) {
-                    p.note { (FreeingStep::short_margin()) }
-                }
-                @if steps.iter().any(|one| one.edited_in().is_some()) {
-                    p.note { (FreeingStep::STAYS_DECLARED) }
-                }
-            }
+        @else { (brokers(directories, is_engine)) }
+        @if let Some(list) = freeing_steps::lossless(&topics, lines) {
+            section #steps .card { h2 { "What frees space" } (steps(&list)) }
         }
         @for (directory, topics) in shown.iter().filter(|(_, topics)| !topics.is_empty()) {
             section.card {
@@ -59,30 +47,33 @@ pub(crate) fn page(
                 } }
             }
         }
+        @if let Some(list) = freeing_steps::lossy(&topics, lines) {
+            section #last-resort .card { h2 { "The last resort" } (steps(&list)) }
+        }
     };
-    Page::new(StatusCode::OK, "Disks", content)
+    Page::new(StatusCode::OK, "Disks", content).following("")
 }
 
-fn brokers(directories: &[DirectorySurvey]) -> Markup {
+fn brokers(directories: &[DirectorySurvey], is_engine: bool) -> Markup {
     html! {
         div.card {
             div.scroll tabindex="0" { table #brokers {
                 thead { tr {
-                    th { "Broker" } th { "Directory" } th.number { "Full" } th.number.wide { "Free" }
+                    @if !is_engine { th { "Broker" } } th { "Directory" } th.number { "Full" } th.number.wide { "Free" }
                     th.number.wide { "Logs" } th.number { "Can free" }
                 } }
                 tbody { @for one in directories {
                     @let known = |bytes: i64| one.unknown.is_none().then_some(bytes);
                     tr {
-                        th scope="row" { (one.broker) }
+                        @if !is_engine { th scope="row" { (one.broker) } }
                         td.name {
-                            (widgets::name(one.path.as_deref().unwrap_or("unknown")))
+                            (widgets::name(one.path.as_deref().unwrap_or(if is_engine { "the engine's data" } else { "unknown" })))
                             @if let Some(why) = &one.unknown { small { (widgets::sentence(why)) } }
                         }
                         td.number { @match one.used_percent() { Some(percent) => { (percent) " %" }, None => "unknown" } }
                         td.number.wide { (widgets::size(one.volume.map(|(_, free)| free))) }
                         td.number.wide { (widgets::size(known(one.log_bytes))) }
-                        td.number { (freed(known(one.freed_bytes).unwrap_or(0))) }
+                        td.number { (saving(known(one.freed_bytes))) }
                     }
                 } }
             } }
@@ -108,29 +99,22 @@ fn row(topic: &TopicOnDisk, address: &PageAddress, about: &str) -> Markup {
                 @if let Some((_, words)) = &topic.kept_by { (widgets::sentence(words)) }
                 @if let Some(why) = &topic.no_advice { small { (widgets::with_code(why)) } }
             }
-            td.number.wide { (freed(topic.freed_bytes)) }
+            td.number.wide { (saving(Some(topic.freed_bytes))) }
         }
     }
 }
 
-fn step(shared: &SharedStep<'_>, flags: &str) -> Markup {
-    let next = shared.next_step(flags.into());
+fn steps(list: &StepList) -> Markup {
     html! {
-        p {
-            strong { "At least " (about_bytes(shared.freed_bytes)) } " of " (widgets::sentence(&shared.names().join(", "))) ": "
-            (widgets::sentence(&shared.cautions())) "."
-            @if !next.words.is_empty() { " To take it, " (widgets::with_code(&next.words)) "." }
+        p.note { (list.lead) }
+        @for (effect, next) in &list.steps {
+            p {
+                (widgets::with_code(effect))
+                @if next.command.is_none() { " To do so, " (widgets::with_code(&next.words)) "." }
+            }
+            @if let Some(command) = &next.command { (widgets::copyable(command, "command")) }
+            @if let Some(undo) = &next.undo { p { "Once the space is free, undo it:" } (widgets::copyable(undo, "undo")) }
         }
-        @if let Some(command) = &next.command {
-            div.copy { pre { (widgets::breakable(command)) } button.scripted type="button" data-copy { "Copy command" } }
-        }
-        @if let Some(undo) = &next.undo {
-            p { "Once the space is free, undo it:" }
-            div.copy { pre { (widgets::breakable(undo)) } button.scripted type="button" data-copy { "Copy undo" } }
-        }
+        @for note in &list.notes { p.note { (widgets::with_code(note)) } }
     }
-}
-
-fn freed(bytes: i64) -> Markup {
-    html! { @if bytes > 0 { "≥ " (about_bytes(bytes)) } @else { span.quiet { "–" } } }
 }

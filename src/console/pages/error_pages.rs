@@ -2,7 +2,6 @@
 use axum::http::StatusCode;
 use maud::{Markup, html};
 use tidemark_core::contract::{ObservedTopic, TopicOverviews};
-use tidemark_core::storage::StorageError;
 
 use super::{Page, widgets};
 use crate::address::PageAddress;
@@ -16,8 +15,8 @@ fn instead(status: StatusCode, title: &str, text: &Markup) -> Page {
 }
 
 /// The storage does not answer, and no earlier version of the page is kept.
-pub fn unreachable(error: &StorageError) -> Page {
-    let text = html! { p { (widgets::sentence(&error.to_string())) } p { a href="" { "Try again" } } };
+pub fn unreachable(error: &str) -> Page {
+    let text = html! { p { (widgets::sentence(error)) } p { a href="" { "Try again" } } };
     instead(StatusCode::BAD_GATEWAY, "The storage does not answer", &text).following("")
 }
 

@@ -28,7 +28,7 @@ pub(crate) fn page(events: &[EngineEvent], address: &PageAddress) -> Page {
 pub fn table(events: &[EngineEvent], address: Option<&PageAddress>) -> Markup {
     html! {
         @if events.is_empty() { p.note { "No events." } } @else {
-            div.scroll tabindex="0" { table {
+            div.scroll tabindex="0" { table.events {
                 thead {
                     tr {
                         th {

@@ -5,44 +5,49 @@ use tidemark_core::survey::TopicFinding;
 
 use super::{Page, ROWS, first_row, pager, widgets};
 use crate::address::PageAddress;
+use crate::storage_view::StorageView;
 
 /// The findings above the list of topics.
 const MAX_FINDINGS: usize = 5;
 
-/// The first findings; nothing during a search, and on later pages. `None` where they were not looked for.
-pub(crate) fn section(findings: Option<&[TopicFinding]>, address: &PageAddress) -> Markup {
-    let all = address.page("/findings");
+/// The first findings; nothing during a search, and on later pages.
+pub(crate) fn section(view: &StorageView) -> Markup {
+    let address = &view.address;
+    let is_first = address.get("q").is_empty() && first_row(address) == 0;
+    let found = if is_first {
+        view.surveyed.survey.findings(view.commands.lines())
+    } else {
+        Vec::new()
+    };
     html! {
-        @if findings.is_none_or(|found| !found.is_empty()) && address.get("q").is_empty() && first_row(address) == 0 {
+        @if !found.is_empty() {
             section #findings .card {
                 div.row.spread {
                     h2 { "Findings" }
-                    @match findings {
-                        Some(found) if found.len() > MAX_FINDINGS => a href=(all) { "All " (found.len()) " findings" },
-                        Some(_) => {},
-                        None => a href=(all) { "Look for findings" },
-                    }
+                    @if found.len() > MAX_FINDINGS { a href=(address.page("/findings")) { "All " (found.len()) " findings" } }
                 }
-                @if let Some(found) = findings { (list(found.iter().take(MAX_FINDINGS), address)) }
+                (list(found.iter().take(MAX_FINDINGS), address))
             }
         }
     }
 }
 
-/// One page of all findings. It is not live, because an engine surveys every topic for it.
-pub(crate) fn page(findings: &[TopicFinding], incomplete: &[String], address: &PageAddress) -> Page {
+/// One page of all findings.
+pub(crate) fn page(view: &StorageView) -> Page {
+    let (survey, address) = (&view.surveyed.survey, &view.address);
+    let findings = survey.findings(view.commands.lines());
     let content = html! {
         h1 { "Findings" }
         p.note { "Dangers first, then the most bytes." }
         div #findings .card {
-            (widgets::incomplete(incomplete))
-            @if !incomplete.is_empty() { p { "Readers may be missing, so nothing is recommended." } }
+            (widgets::incomplete(&view.problems()))
+            @if !survey.incomplete.is_empty() { p { "Readers may be missing, so nothing is recommended." } }
             @else if findings.is_empty() { p { "Nothing stands out." } }
             @else { (list(findings.iter().skip(first_row(address)).take(ROWS), address)) }
         }
         (pager(findings.len(), address))
     };
-    Page::new(StatusCode::OK, "Findings", content)
+    Page::new(StatusCode::OK, "Findings", content).following("")
 }
 
 fn list<'a>(findings: impl Iterator<Item = &'a TopicFinding>, address: &PageAddress) -> Markup {

@@ -1,67 +1,60 @@
 //! One consumer group, or one reader without a group: its position on every partition that it reads.
 use axum::http::StatusCode;
 use maud::{Markup, html};
-use tidemark_core::contract::{ObservedReader, ReaderPosition};
-use tidemark_core::storage::inspect::ReaderTopics;
-use tidemark_core::units;
+use tidemark_core::survey::{PositionSurvey, ReaderSurvey, TopicSurvey};
 
-use super::widgets::{self, Tone, column, plural};
-use super::{Page, ROWS, error_pages, first_row, pager, readers};
-use crate::address::PageAddress;
+use super::widgets::{self, Tone, plural};
+use super::{Page, ROWS, error_pages, figures, first_row, pager, readers};
 use crate::precision::Precision;
+use crate::storage_view::StorageView;
 
 /// The page.
-pub(crate) fn page(name: &str, found: &ReaderTopics, address: &PageAddress, precision: Precision) -> Page {
-    let Some((_, first)) = found.topics.first() else {
-        return error_pages::no_reader(name, &found.incomplete, address);
+pub(crate) fn page(name: &str, view: &StorageView) -> Page {
+    let (address, precision) = (&view.address, view.precision);
+    let topics = readers::least_headroom_first(view, |_, reader| reader.name == name);
+    let Some(&(_, first)) = topics.first() else {
+        return error_pages::no_reader(name, &view.problems(), address);
     };
-    let rows: Vec<(&String, &ObservedReader, &ReaderPosition)> = found
-        .topics
-        .iter()
-        .flat_map(|(topic, reader)| reader.positions.iter().map(move |on| (topic, reader, on)))
-        .collect();
-    let positions = || rows.iter().map(|(.., on)| *on);
-    let lost = positions().map(|on| on.already_lost).fold(0, i64::saturating_add);
-    let has_notes = rows.iter().any(|(_, reader, on)| !note(reader, on).0.is_empty());
-    let has_trim = positions().any(|on| on.kept_bytes.is_some());
+    let rows = Vec::from_iter(
+        topics
+            .iter()
+            .flat_map(|&(topic, reader)| reader.positions.iter().map(move |on| (topic, reader, on))),
+    );
+    let shown = Vec::from_iter(rows.iter().skip(first_row(address)).take(ROWS));
+    let has_notes = shown.iter().any(|(_, reader, on)| !notes(reader, on).is_empty());
+    let has_trim = shown.iter().any(|(.., on)| on.kept_bytes.is_some());
     let content = html! {
         div #state {
             div.row {
                 h1 { (widgets::name(name)) }
-                @if lost > 0 { (Tone::Bad.mark(&widgets::lost(lost, None))) }
-                @else if found.topics.iter().any(|(_, reader)| reader.at_risk) { (Tone::Bad.mark("at risk")) }
+                @if rows.iter().any(|(_, reader, on)| reader.is_at_risk_on(on)) { (Tone::Bad.mark("at risk")) }
             }
             p.note {
                 (first.kind.noun())
-                @if let Some(state) = readers::group_state(first, precision) { " · " (widgets::name(&state)) }
+                @if first.live.is_some() { " · " (widgets::name(&figures::activity(first))) }
             }
         }
-        (tiles(found, &positions().collect::<Vec<_>>(), precision))
+        (tiles(&topics, precision))
         section #positions .card {
             h2 { "Positions" }
-            (widgets::incomplete(&found.incomplete))
+            (widgets::incomplete(&view.problems()))
             div.scroll tabindex="0" { table {
                 thead { tr {
-                    th { "Topic" } th.number { "Partition" } (column("Position", "tidemark_reader_committed_offset"))
-                    (column("Lag", "tidemark_reader_lag_records")) (column("Behind by", "tidemark_reader_behind_seconds"))
-                    (column("Headroom", "tidemark_reader_headroom_seconds"))
+                    th { "Topic" } th.number { "Partition" } (readers::columns())
                     @if has_trim { (readers::kept_column()) }
                     @if has_notes { th { "Note" } }
                 } }
-                tbody { @for (topic, reader, on) in rows.iter().skip(first_row(address)).take(ROWS) {
+                tbody { @for (topic, reader, on) in shown {
                     tr {
-                        th.name scope="row" { a href=(address.topic(topic, Some(&on.partition))) { (widgets::name(topic)) } }
+                        th.name scope="row" { a href=(address.topic(&topic.name, Some(&on.partition))) { (widgets::name(&topic.name)) } }
                         td.number { (on.partition) }
-                        (readers::figures(on, precision, false))
+                        (readers::cells(topic, on, precision))
                         @if has_trim { td.number { (precision.kept(on.kept_bytes)) } }
-                        @if has_notes { td.name { (note(reader, on)) } }
+                        @if has_notes { td.name.quiet { (widgets::with_code(&notes(reader, on).join("; "))) } }
                     }
                 } }
             } }
             (pager(rows.len(), address))
-            @if found.omitted > 0 {
-                p.note { "The figures leave out " (plural(found.omitted, "topic")) " with more headroom." }
-            }
         }
         @if !first.clients.is_empty() {
             section #members .card {
@@ -72,51 +65,39 @@ pub(crate) fn page(name: &str, found: &ReaderTopics, address: &PageAddress, prec
                 }
             }
         }
-        (widgets::lag_note())
         (precision.note())
     };
     Page::new(StatusCode::OK, name, content).following("")
 }
 
-fn tiles(found: &ReaderTopics, positions: &[&ReaderPosition], precision: Precision) -> Markup {
-    let each = || positions.iter().copied();
-    let lag = each().filter_map(|on| on.lag).reduce(i64::saturating_add);
-    let without_lag = each().filter(|on| on.lag.is_none()).count();
-    let behind_ms = each().filter_map(|on| on.behind_ms).max();
-    let headroom_ms = each().filter_map(|on| on.headroom_ms).min();
-    let headroom_bytes = each().filter_map(|on| on.headroom_bytes).min();
-    let kept_bytes = each().filter_map(|on| on.kept_bytes).reduce(i64::saturating_add);
+/// The first of `topics` is that with least headroom.
+fn tiles(topics: &[(&TopicSurvey, &ReaderSurvey)], precision: Precision) -> Markup {
+    let positions = || topics.iter().flat_map(|(_, reader)| &reader.positions);
+    let oldest = positions()
+        .filter(|on| on.behind_ms.is_some())
+        .max_by_key(|on| on.behind_ms);
     html! {
         dl #totals .tiles {
-            (widgets::tile("Topics", &html! { (found.topics.len() + found.omitted) }, &html! {
-                (plural(positions.len(), "partition"))
-            }))
-            (widgets::tile("Lag", &html! { (widgets::count(lag)) }, &html! {
-                @if without_lag == 0 { "records" } @else { "records; unknown on " (plural(without_lag, "partition")) }
-            }))
+            (widgets::tile("Topics", &html! { (topics.len()) }, &html! { (plural(positions().count(), "partition")) }))
+            (widgets::tile("Lag", &html! { (figures::lag(topics.iter().copied())) }, &html! { "records" }))
             (widgets::tile("Behind by", &html! {
-                @match behind_ms {
-                    Some(ms) => (units::about_duration_ms(ms)),
-                    None if lag == Some(0) && without_lag == 0 => "–",
+                @match oldest {
+                    Some(on) => (figures::behind(on.behind_ms, on.is_age_bound || on.is_assumed())),
+                    None if positions().all(|on| on.lag == Some(0)) => "–",
                     None => "unknown",
                 }
             }, &html! { "age of its oldest unread record" }))
-            (widgets::tile("Least headroom", &html! {
-                @if each().any(readers::is_headroom_unknown) { "unknown" }
-                @else if !precision.has_headroom(lag, headroom_ms, headroom_bytes) && without_lag == 0 { "–" }
-                @else { (precision.headroom(headroom_ms, headroom_bytes.filter(|_| headroom_ms.is_none()))) }
-            }, &html! { "until it may lose a record" }))
-            @if kept_bytes.is_some() {
-                (widgets::tile("Kept for it", &precision.kept(kept_bytes), &html! { "older than the floor of trim" }))
+            @if let Some((topic, reader)) = topics.first() {
+                (widgets::tile("Least headroom", &figures::headroom(topic.headroom_of(reader), precision), &html! { "until it may lose a record" }))
+            }
+            @if let bytes @ Some(_) = readers::kept_bytes(positions()) {
+                (widgets::tile("Kept for it", &precision.kept(bytes), &html! { "older than the floor of trim" }))
             }
         }
     }
 }
 
-fn note(reader: &ObservedReader, on: &ReaderPosition) -> Markup {
-    html! {
-        @if on.already_lost > 0 { (Tone::Bad.mark(&widgets::lost(on.already_lost, None))) " " }
-        @if let Some(ignored) = readers::ignored(reader) { span.quiet { (widgets::name(&ignored)) } " " }
-        @if let Some(cause) = &on.unknown { span.quiet { (widgets::sentence(cause)) } }
-    }
+fn notes(reader: &ReaderSurvey, on: &PositionSurvey) -> Vec<String> {
+    let ignored = reader.ignored.as_ref().map(|_| figures::activity(reader));
+    ignored.into_iter().chain(on.causes()).collect()
 }

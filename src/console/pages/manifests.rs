@@ -3,35 +3,66 @@ use maud::{Markup, html};
 use tidemark_core::reason::Reason;
 
 use super::widgets::{self, Tone, plural};
-use crate::address::PageAddress;
 use crate::manifests::FolderReading;
-use crate::topic_states::{TopicState, UnappliedTopic};
+use crate::storage_view::StorageView;
 
 /// The errors that are listed.
 const MAX_ERRORS: usize = 20;
+/// The reasons of `Ready` that are about a Topic itself. The page of a topic explains those of the guard and the storage.
+const LISTED_REASONS: [Reason; 11] = [
+    Reason::Conflict,
+    Reason::DeletionUnconfirmed,
+    Reason::Immutable,
+    Reason::Invalid,
+    Reason::NameCollision,
+    Reason::NewerRelease,
+    Reason::NotAuthorized,
+    Reason::PartitionDecrease,
+    Reason::Paused,
+    Reason::TopicMissing,
+    Reason::Unsupported,
+];
 
-/// Nothing where all are applied.
-pub(crate) fn unapplied(topics: &[UnappliedTopic], address: &PageAddress) -> Markup {
+/// The Topics that are not applied as they are declared; nothing where all are.
+pub(crate) fn unapplied(view: &StorageView) -> Markup {
+    let (statuses, folder) = (&view.statuses, view.folder.as_deref());
+    let entry = |name: &str, mark: Markup, message: &str| {
+        html! { strong { (widgets::name(name)) } " " (mark) " " (widgets::with_code(message.trim_end_matches('.'))) "." }
+    };
+    let removed = statuses
+        .removed
+        .iter()
+        .map(|(name, message)| entry(name, Tone::Partly.mark("manifest is gone"), message));
+    let is_invalid = |name: &str| {
+        folder
+            .zip(name.split_once('/'))
+            .is_some_and(|(folder, (_, name))| folder.invalid.contains(name))
+    };
+    let unready = statuses.unready.values().filter(|one| {
+        LISTED_REASONS.contains(&one.reason)
+            && !statuses.removed.contains_key(&one.resource)
+            && !is_invalid(&one.resource)
+    });
+    let unready = unready.map(|one| {
+        html! {
+            (entry(&one.resource, Tone::of_unready(one.reason).mark(one.reason.as_str()), &one.message))
+            " " a href=(view.address.page(&format!("/reasons/{}", one.reason))) { "Explain" }
+        }
+    });
+    let declared = folder.into_iter().flat_map(|folder| &folder.topics);
+    let absent =
+        declared.filter(|(topic, _)| view.surveyed.survey.topic(topic).is_none() && !statuses.are_followed);
+    let absent = absent.map(|(topic, (file, _))| {
+        let message = format!("{file} declares it; `tidemark plan` shows whether the cluster would take it");
+        entry(topic, Tone::Partly.mark("not on the cluster"), &message)
+    });
+    let entries = Vec::from_iter(removed.chain(unready).chain(absent));
     html! {
-        @if !topics.is_empty() {
+        @if !entries.is_empty() {
             section #unapplied .card {
                 h2 { "Not applied" }
-                ul.findings { @for topic in topics.iter().take(MAX_ERRORS) {
-                    li {
-                        strong { (widgets::name(&topic.name)) } " "
-                        @match topic.state {
-                            TopicState::NotReady(Reason::Paused) => (Tone::Partly.mark(Reason::Paused.as_str())),
-                            TopicState::NotReady(reason) => (Tone::Bad.mark(reason.as_str())),
-                            TopicState::Removed => (Tone::Partly.mark("manifest is gone")),
-                            TopicState::Absent => (Tone::Partly.mark("not on the cluster")),
-                        }
-                        " " (widgets::with_code(topic.message.trim_end_matches('.'))) "."
-                        @if let TopicState::NotReady(reason) = topic.state {
-                            " " a href=(address.page(&format!("/reasons/{reason}"))) { "Explain" }
-                        }
-                    }
-                } }
-                @if topics.len() > MAX_ERRORS { p.note { "and " (topics.len() - MAX_ERRORS) " more" } }
+                ul.findings { @for entry in entries.iter().take(MAX_ERRORS) { li { (entry) } } }
+                @if entries.len() > MAX_ERRORS { p.note { "and " (entries.len() - MAX_ERRORS) " more" } }
             }
         }
     }

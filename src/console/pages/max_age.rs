@@ -37,7 +37,7 @@ pub(crate) fn section(view: &TopicView) -> Markup {
     html! {
         section #max-age .card {
             div.row { h2 { "Maximum age" } (tone(max_age).mark(max_age.reason.as_str())) }
-            p.sentence { (widgets::explained(&view.topic.name, &max_age.message, max_age.reason, &view.address)) }
+            p.sentence { (widgets::explained(&view.topic.name, &max_age.message, max_age.reason, view.address())) }
             div.scroll tabindex="0" { table.shares { tbody {
                 (row("Promised", "tidemark_max_age_seconds", promise_ms, &show_max_age(promise_ms)))
                 @if is_checked(max_age) {

@@ -1,9 +1,9 @@
 //! The pages. Each is a function from observations to HTML.
-pub(crate) mod cluster;
 mod compaction;
 pub(crate) mod disks;
 pub(crate) mod error_pages;
 pub(crate) mod events;
+mod figures;
 pub(crate) mod findings;
 pub(crate) mod group;
 mod manifests;
@@ -27,6 +27,8 @@ use tidemark_core::units;
 
 use super::address::PageAddress;
 use super::assets;
+use super::precision::Precision;
+use super::storage_view::StorageView;
 
 /// The rows of a list on one page.
 pub(crate) const ROWS: usize = 100;
@@ -58,8 +60,6 @@ pub struct Page {
     pub content: Markup,
     /// The topic whose changes update it, empty for all; `None` for a page that does not change.
     follows: Option<String>,
-    /// When a Kafka cluster was polled for it, ms.
-    pub polled_ms: Option<i64>,
 }
 
 impl Page {
@@ -70,8 +70,23 @@ impl Page {
             title: text::name(title),
             content,
             follows: None,
-            polled_ms: None,
         }
+    }
+
+    /// Puts the address of a broker, where it is known, into the commands that leave it open.
+    pub(crate) fn naming_brokers(mut self, view: &StorageView) -> Self {
+        let Some(address) = &view.commands.bootstrap else {
+            return self;
+        };
+        let address = html! { (text::shell_word(address)) }.into_string();
+        let tidemark = (view.precision == Precision::Bounds).then_some("--kafka");
+        for flag in ["--bootstrap-server"].into_iter().chain(tidemark) {
+            self.content.0 = self
+                .content
+                .0
+                .replace(&format!("{flag} HOST:PORT"), &format!("{flag} {address}"));
+        }
+        self
     }
 
     fn following(self, topic: &str) -> Self {
@@ -90,6 +105,8 @@ pub struct Freshness {
     pub age_ms: i64,
     /// Why there is none that is newer.
     pub error: Option<String>,
+    /// Whether the storage is still being asked for newer data.
+    pub is_late: bool,
 }
 
 /// What surrounds a page.
@@ -179,8 +196,9 @@ fn header(frame: &PageFrame) -> Markup {
             }
             p #as-of data-age-ms=[frame.freshness.as_ref().map(|data| data.age_ms)] {
                 @if let Some(data) = &frame.freshness {
-                    @if data.error.is_none() { span.live { "live" } " " }
-                    span.late { (age(data)) " old" } " "
+                    @let is_old = data.error.is_some() || data.is_late;
+                    @if !is_old { span.live { "live" } " " }
+                    span.late.old[is_old] { (age(data)) " old" } " "
                     a href="" title="Reload" { (widgets::time(data.at_ms, "%-d %b %H:%M:%S UTC")) }
                 }
             }

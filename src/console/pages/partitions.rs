@@ -1,11 +1,10 @@
-//! All partitions of a topic of a Kafka cluster, each with the reader that is closest to a loss on it.
+//! All partitions of a topic, each with the reader that is closest to a loss on it.
 use maud::{Markup, html};
 use tidemark_core::survey::{PartitionSurvey, PositionSurvey, ReaderSurvey, TopicSurvey};
 use tidemark_core::units;
 
 use super::widgets::{self, Tone};
-use super::{ROWS, first_row_of, pager_of};
-use crate::precision::Precision;
+use super::{ROWS, figures, first_row_of, pager_of};
 use crate::topic_view::TopicView;
 
 /// The parameter with the page of this table.
@@ -16,21 +15,21 @@ pub(crate) fn section(view: &TopicView, topic: &TopicSurvey) -> Markup {
     let shown = topic
         .partitions
         .iter()
-        .skip(first_row_of(&view.address, PAGE))
+        .skip(first_row_of(view.address(), PAGE))
         .take(ROWS);
     html! {
         section #partitions .card {
             h2 { "Partitions" }
             div.scroll tabindex="0" { table {
                 thead { tr {
-                    th { "Partition" } th.number { "Leader" } th.number { "Log start" } th.number { "High watermark" }
+                    th { "Partition" } @if view.is_on_kafka() { th.number { "Leader" } } th.number { "Log start" } th.number { "High watermark" }
                     th.number { "Size" } th.number { "Oldest record" } th { "Closest reader" }
                     (widgets::column("Lag", "tidemark_reader_lag_records"))
                     (widgets::column("Headroom", "tidemark_reader_headroom_seconds"))
                 } }
                 tbody { @for partition in shown { (row(view, topic, partition)) } }
             } }
-            (pager_of(topic.partitions.len(), &view.address, PAGE))
+            (pager_of(topic.partitions.len(), view.address(), PAGE))
         }
     }
 }
@@ -46,14 +45,14 @@ fn closest(topic: &TopicSurvey, partition: i32) -> Option<(&ReaderSurvey, &Posit
 }
 
 fn row(view: &TopicView, topic: &TopicSurvey, partition: &PartitionSurvey) -> Markup {
-    let (address, number) = (&view.address, partition.partition);
+    let (address, number) = (view.address(), partition.partition);
     let link = address
         .topic(&topic.name, Some(&number))
         .keeping(address, &[PAGE, "retention.ms", "retention.bytes", "at"]);
     html! {
         tr.chosen[number == view.partition.partition] {
             th.index scope="row" { a href=(link) aria-label={ "Partition " (number) } { (number) } }
-            td.number { @match partition.leader { Some(broker) => (broker), None => "none" } }
+            @if view.is_on_kafka() { td.number { @match partition.leader { Some(broker) => (broker), None => "none" } } }
             @match &partition.offsets {
                 Err(why) => td.message colspan="7" { (Tone::Partly.mark("unknown")) " " (widgets::sentence(why)) },
                 Ok(offsets) => {
@@ -74,21 +73,12 @@ fn row(view: &TopicView, topic: &TopicSurvey, partition: &PartitionSurvey) -> Ma
                                 @if let Some(cause) = on.unknown.first() { small { (widgets::sentence(&cause.to_string())) } }
                             }
                             td.number { (widgets::lag(on.lag, topic.compacted)) }
-                            td.number { (headroom(on)) }
+                            td.number { (figures::headroom_on(topic, on, view.precision())) }
                         },
                         None => td.quiet colspan="3" { "none known" },
                     }
                 },
             }
         }
-    }
-}
-
-fn headroom(on: &PositionSurvey) -> Markup {
-    html! {
-        @if on.lost > 0 { (Tone::Bad.mark(&widgets::lost(on.lost, Some(on.is_loss_bound)))) }
-        @else if on.is_headroom_unknown() { "unknown" }
-        @else if on.unread == 0 { span.quiet { "–" } }
-        @else { (Precision::Bounds.headroom(on.headroom_ms, on.headroom_bytes)) }
     }
 }

@@ -25,6 +25,8 @@ const TOP: usize = 26;
 const BAR: usize = 52;
 const LINE: usize = 19;
 const DAY_MS: i64 = 86_400_000;
+/// A pass that is due later than this is not announced: the sandbox runs none by itself.
+const YEAR_MS: i64 = 365 * DAY_MS;
 
 /// The picture with its controls, and the same in words.
 pub(crate) fn section(view: &TopicView) -> Markup {
@@ -65,7 +67,7 @@ pub(crate) fn section(view: &TopicView) -> Markup {
 }
 
 fn controls(view: &TopicView) -> Markup {
-    let (address, name, count) = (&view.address, &view.topic.name, view.topic.partition_count());
+    let (address, name, count) = (view.address(), &view.topic.name, view.topic.partition_count());
     let shown = view.partition.partition;
     html! {
         div.row {
@@ -100,12 +102,7 @@ fn controls(view: &TopicView) -> Markup {
 fn bounds(view: &TopicView) -> Vec<ObservedSegment> {
     let (start, end) = (view.partition.log_start, view.partition.log_end);
     let mut borders = vec![start, end];
-    borders.extend(view.projected().map(|projected| projected.would_be_start));
-    borders.extend(
-        view.trim()
-            .iter()
-            .flat_map(|trim| [trim.start_after, trim.floor_offset]),
-    );
+    borders.extend(view.borders());
     borders.retain(|offset| (start..=end).contains(offset));
     borders.sort_unstable();
     borders.dedup();
@@ -135,6 +132,9 @@ fn legend_entry(view: &TopicView, segment: &ObservedSegment) -> (&'static str, &
             ("taken", "would be deleted by the change")
         }
         Some(_) => ("expired", "expires under the settings in effect"),
+        None if view.at_risk_to().is_some_and(|end| segment.base_offset < end) => {
+            ("taken", "may be deleted within a reader's safety margin")
+        }
         None if is_past_limit && view.verdict().is_none() => ("expired", "past its limit"),
         None if trim.is_some_and(|trim| is_below(trim.start_after)) => {
             ("expired", "past the floor, read by all")
@@ -246,7 +246,7 @@ fn marks(view: &TopicView, timeline: &Timeline<'_>) -> Vec<(f64, &'static str, S
             .verdict()
             .is_some_and(|verdict| verdict.readers.iter().any(|one| one.name == reader.name));
         // Below the log start there may have been only a marker, and so may there be before the log end.
-        let loses = on.already_lost > 0
+        let loses = on.lost > 0
             || (offset < view.partition.log_start && on.headroom_ms == Some(0))
             || (is_listed
                 && on.lag != Some(0)
@@ -342,6 +342,9 @@ fn facts(view: &TopicView) -> Markup {
             @if let Some(oldest) = view.segments().and_then(<[_]>::first) {
                 (fact("Segments", "tidemark_log_segments", partition.segments.to_string()))
                 @if view.deletes() { div { dt { "Oldest segment expires" } dd { (expiry(oldest)) } } }
+            }
+            @if let due_ms @ 0..YEAR_MS = view.topic.next_pass_ms.saturating_sub(view.now_ms) {
+                @if !view.is_on_kafka() { div { dt { "Next retention pass" } dd { "in " (units::about_duration_ms(due_ms)) } } }
             }
             (compaction::facts(view))
         }

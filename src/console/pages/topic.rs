@@ -1,45 +1,44 @@
 //! One topic: the segments of a partition, what a change would do, readers, settings and events.
 use axum::http::StatusCode;
 use maud::{Markup, html};
-use tidemark_core::contract::{EngineEvent, ObservedTopic, ValueSource};
+use tidemark_core::contract::{ObservedTopic, Outcome, ValueSource};
 use tidemark_core::keys;
+use tidemark_core::reason::Reason;
 use tidemark_core::settings::SettingValues;
 use tidemark_operator::preview;
 use tidemark_operator::resource::desired;
 use tidemark_operator::resource::topic::Topic;
+use tidemark_operator::status::readiness;
 
 use super::widgets::{self, MOMENT, Tone};
-use super::{Page, cluster, events, max_age, partitions, picture, readers, topics, trim, verdict, what_if};
-use crate::manifests::FolderReading;
-use crate::topic_view::{Backend, TopicView};
+use super::{Page, events, figures, max_age, partitions, picture, readers, topics, trim, verdict, what_if};
+use crate::storage_view::TopicState;
+use crate::topic_view::{TopicView, pending_changes};
 
 /// Settings that are shown also where they have their default.
 const ALWAYS_SHOWN: [&str; 4] = ["retention.ms", "retention.bytes", "segment.ms", "segment.bytes"];
 
 /// The page; `sandbox` are the controls under the picture.
-pub(crate) fn page(
-    view: &TopicView,
-    history: Option<&[EngineEvent]>,
-    folder: Option<&FolderReading>,
-    sandbox: Option<&Markup>,
-) -> Page {
+pub(crate) fn page(view: &TopicView, sandbox: Option<&Markup>) -> Page {
     let name = &view.topic.name;
     let content = html! {
-        (heading(view, folder.and_then(|folder| folder.topics.get(name))))
-        @if let Some(survey) = view.surveyed() { (cluster::tiles(survey, &view.address)) }
+        (heading(view))
+        @if let Some(survey) = view.surveyed() { (topics::tiles(&view.storage, survey)) }
         (picture::section(view))
         @if let Some(controls) = sandbox { (controls) }
         @if view.topic.trim.is_some() || view.topic.max_age.is_some() {
             div #promises .columns { (trim::section(view)) (max_age::section(view)) }
         }
         (what_if::section(view))
-        (readers::section(view))
-        @if let Some(survey) = view.surveyed() { (partitions::section(view, survey)) }
-        div #configuration .columns { (settings(view)) @if let Backend::Engine(_) = view.backend { (access(&view.topic)) } }
-        @if let Some(history) = history { section #events .card {
+        @if let Some(survey) = view.surveyed() {
+            (readers::section(view, survey))
+            @if view.is_on_kafka() || survey.partitions.len() > 1 { (partitions::section(view, survey)) }
+        }
+        div #configuration .columns { (settings(view)) @if !view.is_on_kafka() { (access(&view.topic)) } }
+        @if let Some(history) = &view.events { section #events .card {
             div.row.spread {
                 h2 { "Events" }
-                a href=(view.address.page("/events").with("topic", name)) { "All events of this topic" }
+                a href=(view.address().page("/events").with("topic", name)) { "All events of this topic" }
             }
             (events::table(history, None))
         } }
@@ -52,47 +51,36 @@ pub(crate) fn fragment(view: &TopicView) -> Markup {
     html! { (picture::section(view)) (what_if::section(view)) }
 }
 
-fn heading(view: &TopicView, manifest: Option<&(String, Topic)>) -> Markup {
+fn heading(view: &TopicView) -> Markup {
     let topic = &view.topic;
-    let (tone, reason, message) = widgets::ready(topic);
-    let is_deleted = topic.deletion_due_ms.is_some() || widgets::blocked_deletion(topic).is_some();
-    // Nothing is applied to such a topic, so it has no condition.
-    let is_only_observed = view.cluster().is_some() && topic.owner.is_none() && !is_deleted;
-    let is_watched = view
-        .cluster()
-        .is_some_and(|cluster| cluster.declared.contains_key(&topic.name));
+    let state = view.surveyed().map(|surveyed| view.storage.state(surveyed));
+    // Nothing is applied to such a topic.
+    let is_only_observed =
+        view.is_on_kafka() && topic.owner.is_none() && !matches!(state, Some(TopicState::PendingDeletion(_)));
     html! {
         div #state {
-            div.row {
-                h1 { (widgets::name(&topic.name)) }
-                @if is_deleted { (widgets::pending_deletion(None)) }
-                @else if !is_only_observed { (tone.mark(reason.as_str())) }
-                @else if manifest.is_some() || is_watched { span.mark.plain { "declared" } }
-            }
+            div.row { h1 { (widgets::name(&topic.name)) } @if let Some(state) = state { (figures::state(state)) } }
             p.note {
                 (widgets::plural(topic.partition_count(), "partition"))
-                " · retention " (topics::limits(topic)) (trim::heading_note(topic)) " · "
-                @match &topic.owner {
-                    Some(owner) => {
-                        "Topic " (widgets::name(&owner.namespace)) "/" (widgets::name(&owner.name))
-                    },
-                    None if topic.deletion_due_ms.is_some() => "its Topic is deleted",
-                    None if is_only_observed => @match manifest {
-                        Some((file, _)) => code { (widgets::name(file)) },
-                        None if view.has_manifest => a href=(view.address.page("/")) { "its manifest is invalid" },
-                        None if is_watched => "declared by a KafkaTopic",
-                        None => @match view.managed_by() {
-                            Some(resource) => { "managed by another process, as " (resource) },
-                            None => { "not declared; " code { "tidemark import" } " writes its manifest" },
-                        },
-                    },
-                    None => "no Topic resource, so changes by Kafka clients are not guarded",
+                @if let Some(surveyed) = view.surveyed() { " · retention " (topics::limits(surveyed)) }
+                (trim::heading_note(topic)) " · "
+                @match (&topic.owner, view.manifest(), view.managed_by()) {
+                    (Some(owner), ..) => { "Topic " (widgets::name(&owner.namespace)) "/" (widgets::name(&owner.name)) },
+                    _ if topic.deletion_due_ms.is_some() => "its Topic is deleted",
+                    _ if !is_only_observed => "no Topic resource, so changes by Kafka clients are not guarded",
+                    (_, Some((file, _)), _) => code { (widgets::name(file)) },
+                    _ if view.has_manifest() => a href=(view.address().page("/")) { "its manifest is invalid" },
+                    _ if view.storage.declaration(&topic.name).is_some() => "declared by a KafkaTopic",
+                    (.., Some(resource)) => { "managed by another process, as " (resource) },
+                    (.., None) => { code { "tidemark import" } " writes its manifest" },
                 }
+                " " (figures::changes(&pending_changes(topic)))
             }
-            @if let Some(until_ms) = topic.probation.as_ref().and_then(|probation| probation.until_ms) {
-                p.note {
-                    "On probation until " (widgets::time(until_ms, MOMENT))
-                    " UTC: the former limits return if a reader needs them."
+            @if let Some(probation) = &topic.probation {
+                p #probation .note {
+                    "A lowering is " (figures::probation(probation))
+                    @if probation.until_ms.is_some() { ": the former limits return if a reader needs them." }
+                    @else { ", which has needed the former limits." }
                 }
             }
             @if let Some(due_ms) = topic.deletion_due_ms {
@@ -101,21 +89,45 @@ fn heading(view: &TopicView, manifest: Option<&(String, Topic)>) -> Markup {
                     "A Topic that declares it again takes it back with its records."
                 }
             }
-            @if let Some((_, manifest)) = manifest.filter(|_| is_only_observed) { (not_in_effect(view, manifest)) }
-            @if tone != Tone::Good && !is_only_observed {
-                div class={ "banner " (tone.class()) } {
-                    @let verdict = topic.pending.as_ref().map(|pending| &pending.verdict).filter(|verdict| verdict.reason == reason);
-                    p {
-                        @if let Some(pending) = &topic.pending {
-                            strong {
-                                "Pending"
-                                @if pending.since_ms > 0 { " since " (widgets::time(pending.since_ms, MOMENT)) " UTC" }
-                                ": "
-                            }
-                        }
-                        (widgets::explained(&topic.name, &verdict.map_or(message, |verdict| verdict.parts().finding), reason, &view.address))
-                    }
-                    @if let Some(verdict) = verdict { (verdict::sentences(verdict)) }
+            @if let Some((_, manifest)) = view.manifest().filter(|_| is_only_observed) { (not_in_effect(view, manifest)) }
+            (obstacles(view))
+        }
+    }
+}
+
+/// The pending change with its verdict, and whatever else keeps the Topic from being ready.
+fn obstacles(view: &TopicView) -> Markup {
+    let (topic, of_storage) = (&view.topic, readiness(&view.topic));
+    let not_ready = view
+        .storage
+        .declaration(&topic.name)
+        .and_then(|declared| declared.not_ready);
+    let of_status = view
+        .storage
+        .unready(&topic.name)
+        .map(|one| (one.reason, &one.message));
+    let other = of_status.or(not_ready.map(|_| (of_storage.reason, &of_storage.message)));
+    let pending = topic.pending.as_ref().map(|pending| {
+        let reason = if pending.verdict.verdict == Outcome::Clamped {
+            Reason::Clamped
+        } else {
+            pending.verdict.reason
+        };
+        (reason, pending)
+    });
+    html! {
+        @if let Some((reason, message)) = other.filter(|(reason, _)| pending.is_none_or(|(own, _)| own != *reason)) {
+            p class={ "banner " (Tone::of_unready(reason).class()) } { (widgets::explained(&topic.name, message, reason, view.address())) }
+        }
+        @if let Some((reason, pending)) = pending {
+            div class={ "banner " (Tone::of_unready(reason).class()) } {
+                p {
+                    strong { "Pending" @if pending.since_ms > 0 { " since " (widgets::time(pending.since_ms, MOMENT)) " UTC" } ": " }
+                    (widgets::explained(&topic.name, &pending.verdict.parts().finding, reason, view.address()))
+                }
+                (verdict::sentences(&pending.verdict))
+                @if pending.verdict.readers.len() > 1 {
+                    details #at-risk { summary { "The readers at risk" } (verdict::totals(view, &pending.verdict)) }
                 }
             }
         }
@@ -125,7 +137,7 @@ fn heading(view: &TopicView, manifest: Option<&(String, Topic)>) -> Markup {
 /// The limits of a manifest that nothing has applied, with a link to their verdict.
 fn not_in_effect(view: &TopicView, manifest: &Topic) -> Markup {
     let desired = desired::checked(manifest, preview::owner(manifest)).unwrap_or_default();
-    let mut link = view.address.topic(&view.topic.name, Some(&"what-if"));
+    let mut link = view.address().topic(&view.topic.name, Some(&"what-if"));
     let mut differences = Vec::new();
     for key in ["retention.ms", "retention.bytes"] {
         let effective = view.topic.in_force.config.value(key);
@@ -160,10 +172,8 @@ fn settings(view: &TopicView) -> Markup {
     let source = |key: &str, source| match source {
         _ if view.topic.unmanaged.contains_key(key) => "set on the topic",
         ValueSource::Default => "Kafka's default",
-        ValueSource::EngineDefault => match view.backend {
-            Backend::Engine(_) => "default of the engine",
-            Backend::Kafka(_) => "default of the brokers",
-        },
+        ValueSource::EngineDefault if view.is_on_kafka() => "default of the brokers",
+        ValueSource::EngineDefault => "default of the engine",
         ValueSource::Topic => "topic",
         ValueSource::Partition if view.topic.clamped_value(number, key).is_some() => "onLoss: Clamp",
         ValueSource::Partition => "this partition",
@@ -202,7 +212,11 @@ fn requested<'a>(view: &'a TopicView, key: &str) -> Option<&'a str> {
     let value = own
         .and_then(|own| own.config.get(key))
         .or(pending.config.get(key));
-    value.map(String::as_str)
+    // A setting that is removed has its default.
+    let mut changes = pending.verdict.changes.iter();
+    let removed =
+        changes.find(|one| one.key == key && one.partition.is_none_or(|own| own == view.partition.partition));
+    value.or(removed.map(|change| &change.to)).map(String::as_str)
 }
 
 /// The rules of `spec.access`. A Kafka cluster has its own ACLs, which are not read.

@@ -17,13 +17,13 @@ pub(crate) fn section(view: &TopicView) -> Markup {
     let Some(trim) = &view.topic.trim else {
         return html! {};
     };
-    let limit = |key: &str| widgets::limit(key, view.value(key)?, None);
+    let limit = |key: &str| widgets::limit(key, view.value(key)?);
     let (age, size) = (limit("retention.ms"), limit("retention.bytes"));
     let floor = widgets::floor(trim);
     html! {
         section #trim .card {
             div.row { h2 { "Trim" } (mark(trim)) }
-            p.sentence { (widgets::explained(&view.topic.name, &trim.message, trim.reason, &view.address)) }
+            p.sentence { (widgets::explained(&view.topic.name, &trim.message, trim.reason, view.address())) }
             dl.zones {
                 div.expired {
                     dt { "Ceiling" }
@@ -51,7 +51,7 @@ pub(crate) fn section(view: &TopicView) -> Markup {
                     dd { strong { (floor) } small { "younger records are never trimmed" } }
                 }
             }
-            (readers(trim, &view.address))
+            (readers(trim, view.address()))
             @if let Some(until_ms) = trim.waiting_until_ms.filter(|until_ms| *until_ms > view.now_ms) {
                 p.note {
                     "Nothing is trimmed before " (widgets::time(until_ms, MOMENT))

@@ -3,6 +3,7 @@ use maud::{Markup, html};
 use tidemark_core::contract::{Attention, OnLoss, Outcome, SafeLimit, Verdict, WhenNone};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::DEFAULT_OUTAGE_MS;
+use tidemark_core::survey::TopicSurvey;
 use tidemark_core::telemetry::text::shell_word;
 use tidemark_core::units::{HOUR_MS, MINUTE_MS};
 use tidemark_core::{keys, units};
@@ -25,10 +26,10 @@ pub fn answer(view: &TopicView) -> Markup {
                 @if let Some(max_age) = verdict.max_age.as_ref().filter(|max_age| !max_age.is_ok()) {
                     p.banner.partly {
                         strong { "maxAge: " }
-                        (widgets::explained(&view.topic.name, &max_age.message, max_age.reason, &view.address))
+                        (widgets::explained(&view.topic.name, &max_age.message, max_age.reason, view.address()))
                     }
                 }
-                @if verdict.explanation.sums_up_readers {
+                @if verdict.explanation.sums_up_readers || verdict.more_readers_at_risk > 0 {
                     (totals(view, verdict))
                     details { summary { "By partition" } (readers_at_risk(view, verdict)) }
                 } @else if !verdict.readers_at_risk.is_empty() {
@@ -55,7 +56,7 @@ fn summary(view: &TopicView, verdict: &Verdict) -> Markup {
     let freed = verdict.bytes_freed();
     html! {
         div class={ "banner " (tone.class()) } {
-            p { (tone.mark(&format!("The change {words}"))) " " (widgets::sentence_about(&view.topic.name, &verdict.parts().finding)) }
+            p { (tone.mark(&if words.starts_with("changes") { format!("This {words}") } else { format!("The change {words}") })) " " (widgets::sentence_about(&view.topic.name, &verdict.parts().finding)) }
             (sentences(verdict))
             p.note {
                 (at_risk) " of " (plural(verdict.readers_checked, "reader")) " at risk"
@@ -77,7 +78,7 @@ fn summary(view: &TopicView, verdict: &Verdict) -> Markup {
             @if let Some(ms) = advised_retention_ms(view, verdict) {
                 @let value = units::show_duration_ms(ms);
                 p {
-                    "Advised: " a #advised href=(view.address.with("retention.ms", &value)) { "retention.ms " (value) }
+                    "Advised: " a #advised href=(view.address().with("retention.ms", &value)) { "retention.ms " (value) }
                     ", which lets every reader stop for " (units::show_duration_ms(DEFAULT_OUTAGE_MS)) "."
                 }
             }
@@ -87,7 +88,7 @@ fn summary(view: &TopicView, verdict: &Verdict) -> Markup {
 }
 
 /// The tiles of the page advise a value for now. That also covers the stopped groups that this change does not endanger.
-fn advised_retention_ms(view: &TopicView, verdict: &Verdict) -> Option<i64> {
+pub(super) fn advised_retention_ms(view: &TopicView, verdict: &Verdict) -> Option<i64> {
     let of_verdict = verdict.advised_retention_ms(&view.topic.name)?;
     let surveyed = view.surveyed().filter(|_| view.question.later_ms == 0);
     Some(
@@ -116,16 +117,16 @@ pub(crate) fn sentences(verdict: &Verdict) -> Markup {
     }
 }
 
-fn totals(view: &TopicView, verdict: &Verdict) -> Markup {
+pub(super) fn totals(view: &TopicView, verdict: &Verdict) -> Markup {
     html! {
-        div.scroll tabindex="0" { table #reader-totals {
+        div.scroll tabindex="0" { table.reader-totals {
             thead { tr {
                 th { "Reader at risk" } th.wide { "State" } th.number { "Behind by" } th.number.wide { "Partitions" }
                 th.number { "Would lose" }
             } }
             tbody { @for reader in &verdict.readers {
                 tr {
-                    th.name scope="row" { (widgets::reader_link(&reader.name, &view.address)) }
+                    th.name scope="row" { (widgets::reader_link(&reader.name, view.address())) }
                     td.wide { (reader.state()) }
                     td.number { @if let Some(ms) = reader.behind_ms { (units::about_duration_ms(ms)) } }
                     td.number.wide { (reader.partitions) }
@@ -140,15 +141,12 @@ fn totals(view: &TopicView, verdict: &Verdict) -> Markup {
 /// The readers of which the settings in effect delete unread records by the time that is asked about, each with the
 /// partition on which that happens first. The first to lose comes first.
 fn overtaken(view: &TopicView) -> Vec<(i64, &str, i32)> {
-    let counted = view
-        .later_readers
-        .readers
-        .iter()
-        .filter(|reader| reader.ignored.is_none());
+    let later = view.surveyed().filter(|_| view.question.later_ms > 0);
+    let counted = later.into_iter().flat_map(TopicSurvey::counted);
     let mut losing = Vec::from_iter(counted.filter_map(|reader| {
         let behind = reader.positions.iter().filter(|on| on.lag != Some(0));
         let (ms, partition) = behind
-            .filter_map(|on| Some((on.headroom_ms?, on.partition)))
+            .filter_map(|on| Some((on.shown_headroom_ms()?, on.partition)))
             .min()?;
         (ms <= view.question.later_ms).then_some((ms, reader.name.as_str(), partition))
     }));
@@ -187,7 +185,7 @@ fn rounded(limit: &SafeLimit) -> i64 {
 }
 
 fn lowest_safe(view: &TopicView, limits: &[SafeLimit]) -> Markup {
-    let mut link = view.address.clone();
+    let mut link = view.address().clone();
     let mut texts = Vec::new();
     for limit in limits
         .iter()
@@ -223,7 +221,7 @@ fn lowest_safe(view: &TopicView, limits: &[SafeLimit]) -> Markup {
 }
 
 fn readers_at_risk(view: &TopicView, verdict: &Verdict) -> Markup {
-    let address = &view.address;
+    let address = view.address();
     html! {
         div.scroll tabindex="0" { table {
             thead { tr {
@@ -260,12 +258,12 @@ fn has_own_policy(view: &TopicView) -> bool {
         || policy.when_none != WhenNone::Refuse
         || policy.headroom_ms.or(policy.min_age_ms).is_some()
         || !policy.commit_last_read.is_empty();
-    view.cluster().is_some() && view.has_manifest && (has_own_readers || has_own_rules)
+    view.is_on_kafka() && view.has_manifest() && (has_own_readers || has_own_rules)
 }
 
 /// The lines for the manifest, the command that checks the change, and the one that makes it.
 fn next_steps(view: &TopicView) -> Markup {
-    let flags = &view.plan_flags;
+    let mut lines = view.storage.commands.lines();
     let settings = view.question.settings(&view.topic, view.partition.partition);
     let settings = settings.filter(|_| !has_own_policy(view));
     let needs_manifest = settings.is_none();
@@ -282,24 +280,30 @@ fn next_steps(view: &TopicView) -> Markup {
                 .as_ref()
                 .map_or(&view.topic.name, |owner| &owner.name);
             let path = view
-                .manifest_path
-                .clone()
-                .unwrap_or_else(|| format!("{name}.yaml"));
+                .storage
+                .folder
+                .as_ref()
+                .and_then(|folder| folder.path_of(&view.topic.name));
+            let path = path.unwrap_or_else(|| format!("{name}.yaml"));
+            // The file is not in the pod of an engine.
+            if view.storage.commands.engine_program.is_some() {
+                lines.program = "kubectl tidemark";
+            }
             format!("-f {}", shell_word(&path))
         }
     };
-    let command = |verb: &str| format!("{} {subject}", format!("tidemark {verb} {flags}").trim_end());
+    let command = |verb: &str| format!("{} {subject}", lines.lead(verb));
     let mut texts = vec![
         ("YAML", view.question.yaml(view.partition.partition)),
         ("command", command("plan")),
     ];
     // A Topic would set back what a command changes.
-    let is_declared = view.has_manifest || view.topic.owner.is_some() || view.managed_by().is_some();
+    let is_declared = view.has_manifest() || view.managed_by().is_some();
     if !needs_manifest && !is_declared {
         texts.push(("apply", command("apply")));
     }
     // A command that asks the brokers knows no gone reader, and would call the change safe.
-    if view.cluster().is_some()
+    if view.is_on_kafka()
         && view
             .verdict()
             .is_some_and(|verdict| verdict.is_blocked_by_gone_reader())
@@ -309,7 +313,7 @@ fn next_steps(view: &TopicView) -> Markup {
     let has_command = texts.len() > 1;
     html! {
         div #copies .columns { @for (what, text) in texts {
-            div.copy { pre { (widgets::breakable(&text)) } button.scripted type="button" data-copy { "Copy " (what) } }
+            (widgets::copyable(&text, what))
         } }
         @if has_command && needs_manifest { p.note { "The command checks the manifest, so put these lines into it first." } }
         @if has_command && view.question.later_ms > 0 { p.note { "The command checks the change as of now, not as seen later." } }

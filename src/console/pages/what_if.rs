@@ -5,7 +5,7 @@ use tidemark_core::{keys, units};
 
 use super::verdict;
 use crate::stops;
-use crate::topic_view::{Backend, TopicView};
+use crate::topic_view::TopicView;
 use crate::what_if::{LimitField, WhatIf};
 
 /// The stops of "seen at", hours from now.
@@ -23,7 +23,7 @@ struct Slider<'a> {
 
 /// The form, and the verdict under it.
 pub(crate) fn section(view: &TopicView) -> Markup {
-    let address = &view.address;
+    let address = view.address();
     let target = address
         .topic(&view.topic.name, Some(&"what-if"))
         .keeping(address, &["axis", "readers", "pending"]);
@@ -39,7 +39,7 @@ pub(crate) fn section(view: &TopicView) -> Markup {
                 (slider(view, &seen_at(view)))
                 details #more open[more.iter().any(|field| !address.get(field.parameter).is_empty())] {
                     summary { "More limits" }
-                    @for field in more.into_iter().filter(|field| view.cluster().is_none() || !field.is_override()) {
+                    @for field in more.into_iter().filter(|field| !view.is_on_kafka() || !field.is_override()) {
                         (slider(view, &limit(view, field)))
                     }
                 }
@@ -52,24 +52,26 @@ pub(crate) fn section(view: &TopicView) -> Markup {
 
 fn limit(view: &TopicView, field: LimitField) -> Slider<'static> {
     let (topic, partition) = (&view.topic, view.partition.partition);
-    let mut stops = match &view.backend {
-        Backend::Kafka(_) => stops::common(field.is_age()),
-        Backend::Engine(list) if field.is_age() => {
+    let mut stops = match &view.segments {
+        None => stops::common(field.is_age()),
+        Some(list) if field.is_age() => {
             let at_ms = view.now_ms.saturating_add(view.question.later_ms);
             stops::by_age(&list.segments, at_ms.saturating_add(list.headroom_ms))
         }
-        Backend::Engine(list) => stops::by_size(&list.segments),
+        Some(list) => stops::by_size(&list.segments),
     };
     let value = |question: &WhatIf| field.value(&question.desired(topic, partition), topic, partition);
     let declared = value(&WhatIf::default());
     let effective = field.value(&DesiredTopic::default(), topic, partition);
-    // These values stand for their outcomes, so that the slider can return to them.
-    for known in [effective, declared] {
-        let own = stops::position(&stops, known);
-        if let Some(stop) = stops.get_mut(own) {
-            stop.value = known;
-        }
-    }
+    let of_verdict = view
+        .verdict()
+        .and_then(|verdict| verdict::advised_retention_ms(view, verdict));
+    let advised = of_verdict.or_else(|| Some(view.surveyed()?.advice?.retention_ms));
+    stops::include(
+        &mut stops,
+        effective,
+        [declared].into_iter().chain(advised.filter(|_| field.is_age())),
+    );
     let shown = |value: i64| keys::shown(field.key(), &value.to_string());
     Slider {
         parameter: field.parameter,
@@ -106,7 +108,7 @@ fn seen_at(view: &TopicView) -> Slider<'static> {
 fn slider(view: &TopicView, slider: &Slider<'_>) -> Markup {
     let (id, typed) = (
         slider.parameter.replace('.', "-"),
-        view.address.get(slider.parameter),
+        view.address().get(slider.parameter),
     );
     html! {
         div.field {

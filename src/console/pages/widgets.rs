@@ -1,15 +1,12 @@
 //! Names, figures and marks as every page shows them, in the units of the command line.
 use maud::{Markup, html};
-use tidemark_core::contract::{ObservedTopic, ObservedTrim};
+use tidemark_core::contract::ObservedTrim;
 use tidemark_core::reason::{Progress, Reason};
-use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::short_names::ShortNames;
 pub use tidemark_core::telemetry::text::plural;
 use tidemark_core::telemetry::text::{self, escaped, truncated, without_topic};
 use tidemark_core::{keys, units};
 use tidemark_operator::backend::engine::segment;
-use tidemark_operator::resource::conditions::{ConditionStatus, Finding};
-use tidemark_operator::status::readiness;
 
 use crate::address::PageAddress;
 
@@ -160,6 +157,11 @@ pub(crate) fn reader_link(reader: &str, address: &PageAddress) -> Markup {
     html! { a.reader href=(address.page(&format!("/groups/{}", segment(reader)))) { (name(reader)) } }
 }
 
+/// A text with a button that copies it.
+pub(crate) fn copyable(text: &str, what: &str) -> Markup {
+    html! { div.copy { pre { (breakable(text)) } button.scripted type="button" data-copy { "Copy " (what) } } }
+}
+
 /// One of several links, of which some are chosen.
 pub fn choice(address: &PageAddress, label: &str, is_chosen: bool) -> Markup {
     html! { a href=(address) aria-current=[is_chosen.then_some("true")] { (label) } }
@@ -179,14 +181,9 @@ pub(crate) fn sorting(label: &str, order: &str, chosen: &str, address: &PageAddr
     )
 }
 
-/// The note on lags, in lists whose topics may be compacted.
-pub(crate) fn lag_note() -> Markup {
-    html! { p.note { "Lags and losses count offsets: on a compacted topic, or with transactions, they are upper bounds." } }
-}
-
 /// Warns that a list is incomplete, for these reasons.
 pub fn incomplete(reasons: &[String]) -> Markup {
-    html! { @for why in reasons { p.banner.partly { strong { "Incomplete: " } (sentence(why)) } } }
+    html! { @for why in reasons { p.banner.partly { strong { "Incomplete: " } (with_code(why)) } } }
 }
 
 /// How good a state is.
@@ -198,6 +195,14 @@ pub enum Tone {
 }
 
 impl Tone {
+    /// That of a Topic which is not ready for this reason.
+    pub(crate) fn of_unready(reason: Reason) -> Self {
+        match reason == Reason::Paused || reason.progress() == Progress::Reconciling {
+            true => Self::Partly,
+            false => Self::Bad,
+        }
+    }
+
     pub(crate) fn class(self) -> &'static str {
         match self {
             Self::Good => "good",
@@ -217,33 +222,9 @@ impl Tone {
     }
 }
 
-/// The condition `Ready` of a topic: how good it is, its reason and its message.
-pub fn ready(topic: &ObservedTopic) -> (Tone, Reason, String) {
-    let Finding {
-        state,
-        reason,
-        message,
-        ..
-    } = readiness(topic);
-    let tone = match reason.progress() {
-        _ if state == ConditionStatus::True => Tone::Good,
-        _ if reason == Reason::Paused => Tone::Partly,
-        Progress::Reconciling => Tone::Partly,
-        Progress::Settled | Progress::Stalled => Tone::Bad,
-    };
-    (tone, reason, message)
-}
-
-/// `30d → 5d`: a limit in effect, and its value in a pending change. `None` where there is no limit in either.
-pub(crate) fn limit(key: &str, effective: &str, pending: Option<&Overrides>) -> Option<String> {
-    match pending.and_then(|config| config.get(key)) {
-        Some(pending) if pending != effective => Some(format!(
-            "{} → {}",
-            rounded_setting(key, effective),
-            setting(key, pending)
-        )),
-        _ => (effective != "-1").then(|| setting(key, effective)),
-    }
+/// `30d`, or `None` without a limit.
+pub(crate) fn limit(key: &str, value: &str) -> Option<String> {
+    (value != "-1").then(|| setting(key, value))
 }
 
 /// As [`setting`], for a value that a clamp may have computed to the millisecond.
@@ -259,27 +240,6 @@ pub(crate) fn rounded_setting(key: &str, value: &str) -> String {
         }
         _ => setting(key, value),
     }
-}
-
-/// The mark of a topic that its deleted Topic is to take with it: after `deletionDelay`, or once its readers allow that.
-pub(crate) fn pending_deletion(blocked: Option<Reason>) -> Markup {
-    html! { (Tone::Partly.mark("pending deletion")) @if let Some(reason) = blocked { small { (reason) } } }
-}
-
-/// Why the deletion of a topic is blocked, if it is.
-pub(crate) fn blocked_deletion(topic: &ObservedTopic) -> Option<Reason> {
-    let pending = topic.pending.as_ref().filter(|pending| pending.deletion)?;
-    Some(pending.verdict.reason)
-}
-
-/// What a reader has lost. Without `is_bound` it is unknown whether markers lay among several offsets.
-pub(super) fn lost(offsets: i64, is_bound: Option<bool>) -> String {
-    let bound = if is_bound.unwrap_or(offsets > 1) {
-        "at most "
-    } else {
-        ""
-    };
-    format!("lost {bound}{}", plural(offsets, "record"))
 }
 
 #[cfg(test)]

@@ -6,9 +6,10 @@ pub(super) mod stories;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, anyhow};
 use serde::Deserialize;
 use tidemark_core::telemetry::clock::Clock as _;
+use tidemark_core::telemetry::text::flag_with;
 use tidemark_operator::backend::inspect::Storages;
 use tokio::sync::Mutex;
 use tokio_util::sync::CancellationToken;
@@ -17,12 +18,13 @@ use self::clock::SandboxClock;
 use self::sandbox_engine::SandboxEngine;
 pub use self::sandbox_engine::TOPIC;
 use self::stories::{BUTTONS, OPENING, STORIES, SandboxAction};
+use crate::storage_view::CommandWords;
 
 /// Lines of the log that are kept.
 const MOST_LINES: usize = 8;
 
 /// A click: one of the fields is set, or none to start over.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Default, Deserialize)]
 pub(super) struct SandboxForm {
     /// The label of one of the buttons.
     button: Option<String>,
@@ -31,6 +33,18 @@ pub(super) struct SandboxForm {
     /// The index of its next step; a repeated click names an earlier one and does nothing.
     step: Option<usize>,
     manifest: Option<String>,
+    /// The limit that a form has exceeded, bytes.
+    #[serde(skip)]
+    exceeded: Option<usize>,
+}
+
+impl SandboxForm {
+    pub fn too_large(max_bytes: usize) -> Self {
+        Self {
+            exceeded: Some(max_bytes),
+            ..Self::default()
+        }
+    }
 }
 
 /// What the controls show.
@@ -93,6 +107,16 @@ impl Sandbox {
         self.clock.wall_ms()
     }
 
+    /// How a command reaches its present engine.
+    pub(super) async fn commands(&self) -> CommandWords {
+        let (engine, _) = &*self.running.lock().await;
+        CommandWords {
+            flags: flag_with("control", engine.control.url()),
+            bootstrap: engine.engine.listening().map(|address| address.to_string()),
+            ..CommandWords::default()
+        }
+    }
+
     pub(super) async fn state(&self) -> SandboxState {
         let (engine, state) = &*self.running.lock().await;
         SandboxState {
@@ -108,7 +132,12 @@ impl Sandbox {
             return;
         }
         let mut actions = Vec::new();
-        if let Some(step) = form.step {
+        if let Some(max_bytes) = form.exceeded {
+            state.note(Err(anyhow!(
+                "Apply: the manifest takes more than {} KiB; shorten it",
+                max_bytes >> 10
+            )));
+        } else if let Some(step) = form.step {
             if let Some((story, done)) = &mut state.story
                 && let Some((_, next)) = STORIES[*story].steps.get(step).filter(|_| step == *done)
             {

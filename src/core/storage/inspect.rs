@@ -9,22 +9,21 @@ use serde::{Deserialize, Serialize};
 
 use super::StorageError;
 use crate::contract::{
-    DesiredTopic, EngineEvent, EventList, EventQuery, ObservedMaxAge, ObservedReader, ObservedTopic,
+    DesiredTopic, EngineEvent, EventList, EventQuery, ObservedMaxAge, ObservedProbation, ObservedTopic,
     ObservedTrim, Owner, PlanQuery, ReaderList, ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery,
-    TopicList, TopicOverviews, TopicQuery, Verdict,
+    SettingChange, TopicList, TopicOverviews, TopicQuery, Verdict,
 };
 use crate::reason::Reason;
-use crate::settings::Overrides;
 use crate::spec_rules::StorageKind;
 use crate::survey::{DirectorySurvey, Survey, SurveyPage, SurveyQuery};
 
 /// The answer to a call of [`InspectStorage`].
 pub type Inspected<'a, T> = BoxFuture<'a, Result<T, StorageError>>;
 
-/// A Kafka cluster at one moment, with what Topics declare on it.
+/// A storage at one moment, with what Topics declare on it. An engine has no id, brokers or address.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub struct ClusterSurvey {
+pub struct StorageSurvey {
     pub cluster_id: String,
     pub brokers: usize,
     /// `HOST:PORT` of one of them, for commands.
@@ -46,8 +45,14 @@ pub struct ClusterSurvey {
 pub struct TopicDeclaration {
     /// Its Topic; `None` where another operator applies it, and it is only watched.
     pub owner: Option<Owner>,
-    /// Why a change is not in force, and the settings that it asks for.
-    pub pending: Option<(Reason, Overrides)>,
+    /// Why the storage does not take it for ready.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub not_ready: Option<Reason>,
+    /// What a pending change asks for.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub changes: Vec<SettingChange>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub probation: Option<ObservedProbation>,
     /// Why the topic is still there although its Topic has asked for its deletion.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deletion: Option<Reason>,
@@ -57,20 +62,6 @@ pub struct TopicDeclaration {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_age: Option<ObservedMaxAge>,
 }
-
-/// One reader on the topics that it reads.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct ReaderTopics {
-    /// Each with the reader's positions, least headroom first; at most `MAX_READER_TOPICS`.
-    pub topics: Vec<(String, ObservedReader)>,
-    /// How many more there are.
-    pub omitted: usize,
-    /// Why a topic or a figure may be missing.
-    pub incomplete: Vec<String>,
-}
-
-/// The topics that are listed of one reader.
-pub(crate) const MAX_READER_TOPICS: usize = 50;
 
 /// The reading half of [`Storage`](super::Storage), with lists of topics, readers, segments and events.
 pub trait InspectStorage: Debug + Send + Sync + 'static {
@@ -89,8 +80,8 @@ pub trait InspectStorage: Debug + Send + Sync + 'static {
     /// Every topic, by name. One that cannot be observed is an error, not a gap.
     fn all_topics(&self) -> Inspected<'_, TopicList>;
 
-    /// Sizes, readers and lowest safe values of all topics; only a Kafka cluster has them.
-    fn survey(&self) -> Inspected<'_, Option<Arc<ClusterSurvey>>> {
+    /// The survey of the last poll; only a Kafka cluster is polled.
+    fn survey(&self) -> Inspected<'_, Option<Arc<StorageSurvey>>> {
         Box::pin(async { Ok(None) })
     }
 
@@ -102,37 +93,6 @@ pub trait InspectStorage: Debug + Send + Sync + 'static {
     /// Whether [`Self::events`] has what happened; a process that only reads records nothing.
     fn records_events(&self) -> bool {
         true
-    }
-
-    /// The positions of the group or client of this name.
-    fn reader<'a>(&'a self, name: &'a str) -> Inspected<'a, ReaderTopics> {
-        Box::pin(async move {
-            if let Some(cluster) = self.survey().await? {
-                return Ok(surveyed_reader(&cluster.survey, name));
-            }
-            let query = ReaderQuery {
-                ignored: true,
-                ..ReaderQuery::default()
-            };
-            let mut all = self.all_readers(query).await?;
-            all.readers.retain(|reader| reader.name == name);
-            if all.omitted > 0 {
-                let omitted = all.omitted;
-                all.incomplete
-                    .push(format!("{omitted} readers with more headroom were not searched"));
-            }
-            let mut topics = Vec::new();
-            for wanted in all.readers.iter().take(MAX_READER_TOPICS) {
-                let mut readers = self.readers(&wanted.topic, None).await?.readers.into_iter();
-                let found = readers.find(|reader| reader.kind == wanted.kind && reader.name == name);
-                topics.extend(found.map(|reader| (wanted.topic.clone(), reader)));
-            }
-            Ok(ReaderTopics {
-                topics,
-                omitted: all.readers.len().saturating_sub(MAX_READER_TOPICS),
-                incomplete: all.incomplete,
-            })
-        })
     }
 
     /// A page of the readers of all topics.
@@ -161,21 +121,4 @@ pub trait InspectStorage: Debug + Send + Sync + 'static {
 
     /// As [`Storage::watch`](super::Storage::watch).
     fn changes(&self) -> Inspected<'_, BoxStream<'static, Result<EngineEvent, StorageError>>>;
-}
-
-fn surveyed_reader(survey: &Survey, name: &str) -> ReaderTopics {
-    let of_topics = survey.topics.iter().flat_map(|topic| {
-        let named = topic.readers.iter().filter(|reader| reader.name == name);
-        named.map(move |reader| (&topic.name, reader))
-    });
-    let mut found: Vec<_> = of_topics.collect();
-    found.sort_by_cached_key(|(_, reader)| reader.urgency());
-    let shown = found.iter().take(MAX_READER_TOPICS);
-    ReaderTopics {
-        topics: shown
-            .map(|(topic, reader)| ((*topic).clone(), reader.observed()))
-            .collect(),
-        omitted: found.len().saturating_sub(MAX_READER_TOPICS),
-        incomplete: survey.all_problems(),
-    }
 }

@@ -9,6 +9,7 @@ mod declaring_topic;
 mod diagnosis;
 mod disks;
 mod findings;
+mod headroom;
 mod internal;
 mod limits;
 mod losses;
@@ -34,6 +35,7 @@ pub use diagnosis::{
 };
 pub use disks::{DirectorySurvey, SharedStep, TopicOnDisk};
 pub use findings::{FindingKind, TopicFinding};
+pub use headroom::ShownHeadroom;
 pub use internal::{FewReplicas, InternalTopic};
 pub use limits::RetentionLimits;
 pub use losses::{Deletions, LossTracker, ReaderLoss, StoppedAt, after_a_loss, reset_to_earliest};

@@ -211,6 +211,30 @@ impl PositionSurvey {
         }
     }
 
+    /// Why figures are absent or mean something else than usual, as clauses.
+    pub fn causes(&self) -> Vec<String> {
+        let mut causes: Vec<String> = self.unknown.iter().map(ToString::to_string).collect();
+        match (self.position, self.unseen_offsets()) {
+            (None, _) | (_, 0) => {}
+            (Some(offset), 1) => causes.push(format!(
+                "lost at most 1: the deleted offset {offset} may have been a transaction's marker"
+            )),
+            (Some(offset), count) => causes.push(format!(
+                "lost at most {count}: the deleted offsets from {offset} on may have been transaction markers"
+            )),
+        }
+        if let Some(skipped) = &self.skipped {
+            causes.push(format!("may have skipped from offset {} on", skipped.start));
+        }
+        if self.is_out_of_range {
+            causes.push(
+                "its commit is a deleted marker, so auto.offset.reset=latest skips its unread records"
+                    .to_owned(),
+            );
+        }
+        causes
+    }
+
     /// Whether it may have less headroom than is shown.
     pub fn is_headroom_unknown(&self) -> bool {
         self.unknown.iter().any(UnknownCause::hides_headroom)
@@ -501,6 +525,12 @@ impl ReaderSurvey {
             overview.add(&position.observed());
         }
         overview
+    }
+
+    /// Whether a pass now, or the pending change, would take a record that it has not read at this position.
+    pub fn is_at_risk_on(&self, position: &PositionSurvey) -> bool {
+        (self.at_risk && position.lag != Some(0))
+            || (position.shown_headroom_ms() == Some(0) && !position.is_assumed())
     }
 
     fn is_at_risk(&self) -> bool {

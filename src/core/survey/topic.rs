@@ -3,9 +3,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Backlog, DeclaredSpec, Diagnosis, DiskSettings, GoesEarly, ManagedBy, NoSafeValue, PartitionSurvey,
-    ReaderSurvey, RetentionAdvice, RetentionLimits, TrimAdvice, UnknownCause, least,
+    ReaderSurvey, RetentionAdvice, RetentionLimits, TrimAdvice, UnknownCause,
 };
-use crate::contract::{Urgency, Verdict};
+use crate::contract::Verdict;
 use crate::min_age::MinAgeCut;
 use crate::reason::Reason;
 use crate::retention::is_for_ever;
@@ -149,32 +149,6 @@ impl TopicSurvey {
         Backlog::slowest(readers)
     }
 
-    /// The least headroom of a counted reader, ms.
-    pub fn headroom_ms(&self) -> Option<i64> {
-        let at_end = self.limits_at_end().age_ms;
-        least(
-            self.counted()
-                .map(ReaderSurvey::shown_headroom_ms)
-                .chain([at_end]),
-        )
-    }
-
-    /// The fewest bytes that may arrive on a partition before a counted reader loses a record.
-    pub fn headroom_bytes(&self) -> Option<i64> {
-        let at_end = self.limits_at_end().size_bytes;
-        least(self.counted().map(ReaderSurvey::headroom_bytes).chain([at_end]))
-    }
-
-    /// Its limits if it has readers and all are at the end. They are then 0 s behind, so the limits are their headroom.
-    fn limits_at_end(&self) -> RetentionLimits {
-        let is_read = self.counted().next().is_some() && self.counted().all(|reader| reader.lag() == Some(0));
-        let limits = self.partitions.iter().filter_map(|one| self.limits_on(one));
-        limits
-            .reduce(RetentionLimits::or_tighter)
-            .filter(|_| is_read)
-            .unwrap_or_default()
-    }
-
     pub(super) fn limits_on(&self, partition: &PartitionSurvey) -> Option<RetentionLimits> {
         partition.limits.or(self.limits)
     }
@@ -188,14 +162,6 @@ impl TopicSurvey {
         self.limits
             .into_iter()
             .chain(self.partitions.iter().filter_map(|one| one.limits))
-    }
-
-    /// That of its counted reader that is closest to a loss.
-    pub fn urgency(&self) -> Urgency {
-        let at_end = Urgency::new(0, self.limits_at_end().age_ms, false, 0);
-        self.counted()
-            .map(ReaderSurvey::urgency)
-            .fold(at_end, Urgency::min)
     }
 
     /// The first figure that is unknown, with its partition and its cause.

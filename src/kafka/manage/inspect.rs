@@ -5,14 +5,15 @@ use std::sync::{Arc, Weak};
 
 use futures::stream::{self, BoxStream, StreamExt as _};
 use tidemark_core::contract::{
-    DesiredTopic, EngineEvent, EventList, EventQuery, ObservedTopic, PendingChange, PlanQuery, ProblemCode,
-    ReaderList, ReaderOverview, ReaderOverviews, ReaderQuery, SafeLimit, TopicFigures, TopicList,
-    TopicOverview, TopicOverviews, TopicQuery, Verdict,
+    DesiredTopic, EngineEvent, EventList, EventQuery, ObservedTopic, Outcome, PendingChange, PlanQuery,
+    ProblemCode, ReaderList, ReaderOverview, ReaderOverviews, ReaderQuery, SafeLimit, TopicFigures,
+    TopicList, TopicOverview, TopicOverviews, TopicQuery, Verdict,
 };
 use tidemark_core::keys::RETENTION_MS;
+use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::StorageKind;
 use tidemark_core::storage::StorageError;
-use tidemark_core::storage::inspect::{ClusterSurvey, InspectStorage, Inspected, TopicDeclaration};
+use tidemark_core::storage::inspect::{InspectStorage, Inspected, StorageSurvey, TopicDeclaration};
 use tidemark_core::survey::{InternalTopic, ReaderSurvey, Survey, SurveyPage, SurveyQuery, TopicSurvey};
 use tokio::sync::Mutex;
 
@@ -45,7 +46,7 @@ struct SurveyedPoll {
     /// It does not keep the state in memory after the next poll.
     state: Weak<ClusterState>,
     records: PolledTopics,
-    cluster: Arc<ClusterSurvey>,
+    cluster: Arc<StorageSurvey>,
 }
 
 /// One topic of it.
@@ -99,7 +100,13 @@ pub fn declared_topics(cluster: &Cluster) -> BTreeMap<String, TopicDeclaration> 
             let (pending, deletion) = (record.change.pending(), record.deletion.pending.as_ref());
             let declaration = declared.entry(topic.to_string()).or_default();
             declaration.owner = Some(owner.clone());
-            declaration.pending = pending.map(|pending| (pending.verdict.reason, pending.config.clone()));
+            declaration.not_ready = pending.map(|pending| match pending.verdict.verdict {
+                Outcome::Clamped => Reason::Clamped,
+                _ => pending.verdict.reason,
+            });
+            declaration.changes = pending.map_or_default(|pending| pending.verdict.changes.clone());
+            let probation = record.remembered.probation.as_ref();
+            declaration.probation = probation.and_then(|probation| probation.observed(cluster.now_ms()));
             declaration.deletion = deletion.map(|deletion| deletion.verdict.reason);
         }
     }
@@ -237,7 +244,7 @@ async fn surveyed_poll(manager: &Manager) -> Result<Arc<SurveyedPoll>, StorageEr
             .collect();
     }
     let brokers = &now.state.cluster.brokers;
-    let survey = Arc::new(ClusterSurvey {
+    let survey = Arc::new(StorageSurvey {
         cluster_id: now.state.cluster.id.clone(),
         brokers: brokers.len(),
         address: broker_address(&now.state).unwrap_or_default(),
@@ -400,7 +407,7 @@ impl InspectStorage for Manager {
         })
     }
 
-    fn survey(&self) -> Inspected<'_, Option<Arc<ClusterSurvey>>> {
+    fn survey(&self) -> Inspected<'_, Option<Arc<StorageSurvey>>> {
         Box::pin(async move { Ok(Some(Arc::clone(&surveyed_poll(self).await?.cluster))) })
     }
 

@@ -14,7 +14,7 @@ use tidemark_core::contract::{FollowedRules, Owner, PolicyRules, ReadersPolicy, 
 use tidemark_core::event_history::EventHistory;
 use tidemark_core::remembered::Remembered;
 use tidemark_core::spec_rules::StorageKind;
-use tidemark_core::storage::inspect::{ClusterSurvey, InspectStorage, Inspected, TopicDeclaration};
+use tidemark_core::storage::inspect::{InspectStorage, Inspected, StorageSurvey, TopicDeclaration};
 use tidemark_core::storage::{Backend, Storage, StorageError};
 use tidemark_core::survey::{SurveyPage, SurveyQuery};
 use tidemark_core::telemetry::clock::Clock;
@@ -425,7 +425,7 @@ impl<C: ClusterClient> InspectStorage for ClusterStorage<C> {
         fn topic(topic: &'a str) -> Option<ObservedTopic>;
         fn readers(topic: &'a str, partition: Option<i32>) -> ReaderList;
         fn all_topics() -> TopicList;
-        fn survey() -> Option<Arc<ClusterSurvey>>;
+        fn survey() -> Option<Arc<StorageSurvey>>;
         fn survey_page(query: &'a SurveyQuery) -> Option<SurveyPage>;
         fn all_readers(query: ReaderQuery) -> ReaderOverviews;
         fn events(query: &'a EventQuery) -> EventList;

@@ -35,15 +35,6 @@ impl SurveyPace {
             Self::Poll => 4 << 20,
         }
     }
-
-    /// The bytes that are fetched to find the ends of segments.
-    pub(super) fn segment_search_bytes(self) -> i64 {
-        match self {
-            Self::Command => 256 << 20,
-            Self::Request => 32 << 20,
-            Self::Poll => 0,
-        }
-    }
 }
 
 pub(super) fn names(survey: &Survey) -> BTreeSet<&str> {

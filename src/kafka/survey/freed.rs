@@ -8,6 +8,7 @@ use tidemark_core::survey::{MIN_DIAGNOSED_BYTES, PartitionSurvey, Survey, TopicS
 use tidemark_kafka_client::{ClusterClient, TopicPartition};
 
 use super::limits::TopicLimits;
+use super::scan_memory::ScanMemory;
 use super::{SurveyDepth, add_sizes, advice, cut_off, deleted, segments};
 use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::positions;
@@ -105,7 +106,14 @@ async fn logs_with_segments(
     deleted::add_deleted_bytes(&limit, state, &limits, depth, &mut survey).await;
     advice::add_timestamps(client, &mut survey).await;
     let limit = FetchLimit::brief(client);
-    segments::add_segments(&limit, &limits, &mut survey, segments::TOPIC_BYTES).await;
+    segments::add_segments(
+        &limit,
+        &limits,
+        &mut survey,
+        segments::TOPIC_BYTES,
+        &ScanMemory::default(),
+    )
+    .await;
     Some(survey)
 }
 

@@ -13,6 +13,7 @@ pub(crate) mod freed;
 pub(crate) mod internal;
 mod limits;
 mod scan;
+mod scan_memory;
 mod segments;
 mod tombstones;
 
@@ -36,6 +37,7 @@ pub(crate) use self::ages::{SurveyPace, add_next_records};
 use self::deleted::add_deleted_bytes;
 use self::expiring::StoppedGroups;
 use self::limits::TopicLimits;
+use self::scan_memory::ScanMemory;
 use self::tombstones::StandingGroups;
 use crate::ages::TopicAgeSettings;
 use crate::memory::COMMIT_EXPECTED_MS;
@@ -118,6 +120,7 @@ impl SurveyRequest {
 pub struct Surveyor {
     progress: SurveyProgress,
     memory: Mutex<SurveyMemory>,
+    scans: ScanMemory,
     /// For the polls that it makes itself.
     register: Register,
     /// Read once, when they first matter.
@@ -336,8 +339,16 @@ impl Surveyor {
         }
         if depth == SurveyDepth::Full {
             let limit = self.fetch_limit(client, request.pace);
-            let budget_bytes = request.pace.segment_search_bytes();
-            Box::pin(segments::add_segments(&limit, &limits, &mut survey, budget_bytes)).await;
+            self.scans.keep_only(|topic| state.topics.contains_key(topic));
+            let budget_bytes = segments::SEARCH_BYTES;
+            Box::pin(segments::add_segments(
+                &limit,
+                &limits,
+                &mut survey,
+                budget_bytes,
+                &self.scans,
+            ))
+            .await;
             Box::pin(details::add_details(client, &mut survey, request.trim_floor_ms)).await;
             survey.diagnose(request.trim_floor_ms);
             advice::add_savings(client, &mut survey, &limits).await;

@@ -17,14 +17,18 @@ const CHUNK_BYTES: i64 = 8 << 20;
 const MAX_ROUNDS: usize = 64;
 
 /// A stretch of a log, and the segments that it has shown so far.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct LogScan {
+    /// Where it began.
+    pub first_offset: i64,
     /// What is left to read, up to the high watermark.
     pub offsets: Range<i64>,
     /// The size of the whole log.
     log_bytes: i64,
     /// It stops after so many more bytes.
     bytes_left: i64,
+    /// Whether a fetch has failed or brought nothing.
+    pub has_failed: bool,
     /// All but the last are closed. The first may have begun earlier.
     pub segments: Vec<ScannedSegment>,
     /// The earliest time at which a cleaning may remove tombstones of what was fetched, ms.
@@ -46,12 +50,19 @@ pub struct ScannedSegment {
 impl LogScan {
     pub fn new(offsets: Range<i64>, log_bytes: i64, max_bytes: i64) -> Self {
         Self {
+            first_offset: offsets.start,
+            has_failed: false,
             offsets,
             log_bytes,
             bytes_left: max_bytes,
             segments: Vec::new(),
             delete_horizon_ms: None,
         }
+    }
+
+    /// Lets it go on to the end of a log that has grown.
+    pub fn extend_to(&mut self, grown: &Self) {
+        (self.offsets.end, self.log_bytes) = (grown.offsets.end, grown.log_bytes);
     }
 
     fn add_horizons(&mut self, fetched: &[u8]) {
@@ -111,7 +122,7 @@ pub(crate) async fn read_all(
                     Some(fetched) if !fetched.runs.is_empty() => {
                         fetched.runs.iter().for_each(|batch| scan.add(batch))
                     }
-                    _ => scan.bytes_left = 0,
+                    _ => (scan.bytes_left, scan.has_failed) = (0, true),
                 }
             }
         }

@@ -15,9 +15,12 @@ use tidemark_kafka_client::{ClusterClient, OffsetAt, TopicPartition};
 use super::advice::{each_partition, listed};
 use super::limits::{SegmentLimits, TopicLimits};
 use super::scan::{LogScan, ScannedSegment, read_all};
+use super::scan_memory::{ScanBasis, ScanMemory, Scans, TopicScans};
 use crate::observe::deleted_bytes::{MAX_SINGLE, SAMPLED_AT, SizedLog, record_bytes};
 use crate::observe::fetch_limit::FetchLimit;
 
+/// The bytes that a survey of many topics reads.
+pub(super) const SEARCH_BYTES: i64 = 256 << 20;
 /// The most bytes of a topic that is read whole, and the most that are read at either end of a larger one.
 pub(crate) const TOPIC_BYTES: i64 = 16 << 20;
 /// Bytes at the end of a log that are searched for a segment that was closed lately.
@@ -39,19 +42,38 @@ struct SegmentedTopic {
 
 type SegmentedTopics = BTreeMap<String, SegmentedTopic>;
 
-/// Adds the segments of each log, after its sizes and timestamps. It reads about `budget_bytes`, beside samples.
+/// Adds the segments of each log, after its sizes and timestamps. It looks at about `budget_bytes`, beside samples, and
+/// fetches those that `memory` lacks.
 pub(crate) async fn add_segments(
     limit: &FetchLimit<'_, impl ClusterClient>,
     limits: &TopicLimits,
     survey: &mut Survey,
     mut budget_bytes: i64,
+    memory: &ScanMemory,
 ) {
     let (mut topics, mut heads, mut tails) = (SegmentedTopics::new(), BTreeMap::new(), BTreeMap::new());
+    let (mut bases, mut samples) = (BTreeMap::new(), BTreeMap::new());
     let mut by_size = Vec::from_iter(&mut survey.topics);
     by_size.sort_by_cached_key(|topic| Reverse(topic.size_bytes()));
     for topic in by_size {
         if let Some(mut segmented) = SegmentedTopic::new(topic, limits, survey.at_ms) {
-            budget_bytes -= segmented.choose_scans(budget_bytes, &mut heads, &mut tails);
+            let (mut own_heads, mut own_tails) = (Scans::new(), Scans::new());
+            budget_bytes -= segmented.choose_scans(budget_bytes, &mut own_heads, &mut own_tails);
+            let planned = TopicScans {
+                basis: segmented.basis(topic, survey.at_ms),
+                heads: own_heads,
+                tails: own_tails,
+                record_bytes: None,
+            };
+            let scans = memory.recall(&topic.name, planned);
+            heads.extend(scans.heads);
+            tails.extend(scans.tails);
+            samples.extend(
+                scans
+                    .record_bytes
+                    .map(|bytes| (Arc::from(topic.name.as_str()), bytes)),
+            );
+            bases.insert(topic.name.clone(), scans.basis);
             topics.insert(topic.name.clone(), segmented);
         }
     }
@@ -59,9 +81,24 @@ pub(crate) async fn add_segments(
     for topic in topics.values_mut() {
         topic.learn_from(&heads);
     }
-    let samples = smallest_samples(limit, &topics).await;
-    let tail_starts = BTreeMap::from_iter(tails.iter().map(|(key, scan)| (key.clone(), scan.offsets.start)));
+    add_samples(limit, &topics, &mut samples).await;
     read_all(limit, &mut tails).await;
+    for (name, basis) in bases.into_iter().filter(|(_, basis)| !basis.logs.is_empty()) {
+        let own = |all: &Scans| {
+            let scans = basis.logs.iter().filter_map(|log| all.get_key_value(&log.key));
+            scans.map(|(key, scan)| (key.clone(), scan.clone())).collect()
+        };
+        let (heads, tails, record_bytes) = (own(&heads), own(&tails), samples.get(name.as_str()).copied());
+        memory.keep(
+            &name,
+            TopicScans {
+                basis,
+                heads,
+                tails,
+                record_bytes,
+            },
+        );
+    }
     each_partition(survey, |key, log| {
         let Some(topic) = topics.get(&*key.topic) else {
             return;
@@ -70,10 +107,9 @@ pub(crate) async fn add_segments(
         if let Some(head) = heads.get(&key) {
             add_head(log, head);
         }
-        let before = tail_starts
-            .get(&key)
-            .and_then(|start| log.least_bytes_before(*start));
-        if let Some((tail, before)) = tails.get(&key).zip(before) {
+        if let Some(tail) = tails.get(&key)
+            && let Some(before) = log.least_bytes_before(tail.first_offset)
+        {
             add_ends(log, tail, before);
         }
         let age_ms = limits
@@ -137,17 +173,24 @@ impl SegmentedTopic {
         })
     }
 
+    fn basis(&self, topic: &TopicSurvey, at_ms: i64) -> ScanBasis {
+        let mut logs = self.logs.clone();
+        logs.sort_by_key(|log| log.key.partition);
+        ScanBasis {
+            logs,
+            in_force: self.in_force,
+            is_read_whole: self.is_read_whole,
+            oldest_ms: topic.partitions.iter().filter_map(|log| log.oldest_ms).min(),
+            at_ms,
+        }
+    }
+
     fn bytes(&self) -> i64 {
         self.logs.iter().map(|log| log.bytes).fold(0, i64::saturating_add)
     }
 
     /// Adds what is to be read from the starts of its logs and at their ends. Returns the bytes of that.
-    fn choose_scans(
-        &mut self,
-        budget_bytes: i64,
-        heads: &mut BTreeMap<TopicPartition, LogScan>,
-        tails: &mut BTreeMap<TopicPartition, LogScan>,
-    ) -> i64 {
+    fn choose_scans(&mut self, budget_bytes: i64, heads: &mut Scans, tails: &mut Scans) -> i64 {
         let scan = |log: &SizedLog, from: i64, bytes: i64| {
             let scan = LogScan::new(from..log.offsets.end, log.bytes, bytes);
             (log.key.clone(), scan)
@@ -180,7 +223,7 @@ impl SegmentedTopic {
     }
 
     /// Takes a setting in force as the limit of all segments, if it has closed one of the oldest.
-    fn learn_from(&mut self, heads: &BTreeMap<TopicPartition, LogScan>) {
+    fn learn_from(&mut self, heads: &Scans) {
         let is_read = |log: &SizedLog| heads.get(&log.key).is_some_and(|head| head.offsets.is_empty());
         self.is_read_whole &= self.logs.iter().all(is_read);
         let head = self.logs.first().and_then(|log| heads.get(&log.key));
@@ -219,22 +262,22 @@ impl SegmentedTopic {
     }
 }
 
-/// By topic that was not read whole, the fewest bytes of a record in samples of its largest log.
-async fn smallest_samples(
+/// Adds, by topic that was not read whole and has none yet, the fewest bytes of a record in samples of its largest log.
+async fn add_samples(
     limit: &FetchLimit<'_, impl ClusterClient>,
     topics: &SegmentedTopics,
-) -> BTreeMap<Arc<str>, f64> {
+    smallest: &mut BTreeMap<Arc<str>, f64>,
+) {
     let large = topics
         .values()
         .filter(|topic| !topic.is_read_whole && topic.bytes() >= MIN_DIAGNOSED_BYTES);
     let mut logs = Vec::from_iter(large.filter_map(|topic| topic.logs.first()));
     logs.sort_by_key(|log| Reverse(log.bytes));
-    let mut smallest = BTreeMap::new();
+    logs.retain(|log| !smallest.contains_key(&log.key.topic));
     for logs in logs.chunks(MAX_SINGLE) {
         let sizes = record_bytes(limit, logs, &SAMPLED_AT).await.into_iter();
         smallest.extend(sizes.map(|(key, sizes)| (key.topic, *sizes.start())));
     }
-    smallest
 }
 
 /// Adds what was read from the log start on.

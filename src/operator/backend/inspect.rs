@@ -12,11 +12,13 @@ use tidemark_core::contract::{
     TopicQuery, Verdict,
 };
 use tidemark_core::spec_rules::StorageKind;
-use tidemark_core::storage::inspect::{ClusterSurvey, InspectStorage, Inspected};
+use tidemark_core::storage::inspect::{InspectStorage, Inspected, StorageSurvey};
 use tidemark_core::storage::{Storage, StorageError};
+use tidemark_core::survey::{SurveyPage, SurveyQuery};
 use tokio_util::sync::CancellationToken;
 
 use super::engine::{ControlClient, segment};
+use super::engine_survey;
 
 /// A storage, and what ends its registration.
 type RegisteredStorage = (Weak<dyn InspectStorage>, CancellationToken);
@@ -72,14 +74,18 @@ impl InspectStorage for ControlClient {
         self.records_events
     }
 
-    fn survey(&self) -> Inspected<'_, Option<Arc<ClusterSurvey>>> {
+    fn survey(&self) -> Inspected<'_, Option<Arc<StorageSurvey>>> {
         Box::pin(async {
-            let survey: Option<ClusterSurvey> = match self.kind {
+            let survey: Option<StorageSurvey> = match self.kind {
                 StorageKind::Engine => None,
                 StorageKind::Kafka => self.get("/v1/survey").await?,
             };
             Ok(survey.map(Arc::new))
         })
+    }
+
+    fn survey_page<'a>(&'a self, query: &'a SurveyQuery) -> Inspected<'a, Option<SurveyPage>> {
+        Box::pin(async { engine_survey::survey(self, query).await.map(Some) })
     }
 
     fn overview<'a>(&'a self, query: &'a TopicQuery) -> Inspected<'a, TopicOverviews> {

@@ -13,6 +13,7 @@ use super::{KafkaClusters, Shared, TopicBackend, WorkerRole};
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::manifest::Key;
 use crate::resource::topic::Topic;
+use crate::resource::unready::UnreadyTopic;
 use crate::strimzi::guards::Guards;
 
 const STARTED_CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -88,6 +89,29 @@ impl ClusterLookup {
     /// The KafkaClusters; `None` until they have been listed.
     pub(crate) fn resources(&self) -> Option<Vec<Arc<KafkaCluster>>> {
         self.terms().find_map(|clusters| clusters.resources())
+    }
+
+    /// The Topics of all storages that are not ready; `None` until they have been listed.
+    pub fn unready_topics(&self) -> Option<Vec<UnreadyTopic>> {
+        let listed = self.terms().find(|clusters| clusters.resources().is_some())?;
+        let unready = |topic: Arc<Topic>| {
+            let (namespace, name) = crate::resource::key(&*topic);
+            Some(UnreadyTopic {
+                cluster: topic
+                    .cluster()
+                    .map_or_default(|(namespace, name)| format!("{namespace}/{name}")),
+                ..UnreadyTopic::of(&format!("{namespace}/{name}"), topic.status.as_ref()?)?
+            })
+        };
+        Some(
+            listed
+                .shared
+                .watched
+                .topics()
+                .into_iter()
+                .filter_map(unready)
+                .collect(),
+        )
     }
 
     /// Who guards which KafkaTopics; `None` until the KafkaClusters have been listed.

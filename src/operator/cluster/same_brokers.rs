@@ -40,6 +40,10 @@ impl WatchedResources {
         self.topics.lock().iter().find_map(|store| store.get(&reference))
     }
 
+    pub(super) fn topics(&self) -> Vec<Arc<Topic>> {
+        self.topics.lock().iter().flat_map(Store::state).collect()
+    }
+
     /// Returns whether the namespace of `owner` may have Topics that the watches lack.
     pub(super) fn is_forbidden(&self, owner: &Owner) -> bool {
         self.unlisted.get(&owner.namespace) == Some(Unlisted::Forbidden)

@@ -1,5 +1,5 @@
 //! The KafkaClusters of an operator in its read-only API: `/api/v1/storages` lists them, and each has the
-//! routes of an engine below `/api/clusters/NAMESPACE/NAME`.
+//! routes of an engine below `/api/clusters/NAMESPACE/NAME`. `/api/v1/unready` has the Topics that are not ready.
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -77,9 +77,7 @@ pub fn routes(settings: &ClusterSettings, has_engine: bool) -> Router {
     let (lookup, leading) = (settings.clusters.clone(), settings.leading.subscribe());
     let index = move || async move {
         let Some(resources) = lookup.resources() else {
-            let detail =
-                "the operator has not listed its KafkaClusters: it is starting, or another one leads";
-            return Err(ProblemResponse::new(ProblemCode::NotReady, detail));
+            return Err(not_listed());
         };
         Ok(Json(StorageIndex {
             engine: has_engine,
@@ -91,6 +89,8 @@ pub fn routes(settings: &ClusterSettings, has_engine: bool) -> Router {
         }))
     };
     let lookup = settings.clusters.clone();
+    let unready = move || async move { lookup.unready_topics().map(Json).ok_or_else(not_listed) };
+    let lookup = settings.clusters.clone();
     let find = move |parameters: &HashMap<String, String>| {
         let parameter = |name| parameters.get(name).cloned().unwrap_or_default();
         match lookup.cluster(&(parameter("namespace"), parameter("name"))) {
@@ -101,10 +101,18 @@ pub fn routes(settings: &ClusterSettings, has_engine: bool) -> Router {
             }
         }
     };
-    Router::new().route("/api/v1/storages", get(index)).nest(
-        "/api/clusters/{namespace}/{name}",
-        storage_routes::routes(Arc::new(find)),
-    )
+    Router::new()
+        .route("/api/v1/storages", get(index))
+        .route("/api/v1/unready", get(unready))
+        .nest(
+            "/api/clusters/{namespace}/{name}",
+            storage_routes::routes(Arc::new(find)),
+        )
+}
+
+fn not_listed() -> ProblemResponse {
+    let detail = "the operator has not listed its KafkaClusters: it is starting, or another one leads";
+    ProblemResponse::new(ProblemCode::NotReady, detail)
 }
 
 fn indexed(lookup: &ClusterLookup, cluster: &KafkaCluster) -> IndexedCluster {

@@ -30,6 +30,7 @@ pub mod target;
 mod tenants;
 pub mod topic;
 mod trim_rules;
+pub mod unready;
 pub(crate) mod value;
 pub mod weakening;
 

@@ -1,5 +1,6 @@
 //! `tidemark apply -f` does what `tidemark plan -f` shows.
 use serde_json::Value;
+use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_kafka_client::ClusterClient as _;
 
 use super::{DAY, Scene, commands};
@@ -131,6 +132,8 @@ fn spends_an_acceptance(scene: &Scene) {
         0,
         "in force",
     );
+    scene.commit("returns", 1_000);
+    scene.produce("returns", [SystemClock::new().wall_ms() - 10 * DAY], 100);
     scene.apply_as_planned("", 2, "is spent");
     assert_eq!(scene.days("returns"), Some(20));
     declare("retention.ms=1h again=2");

@@ -76,7 +76,7 @@ fn desired(topic: &str, older_than_ms: Option<i64>) -> DesiredTopic {
             namespace: "default".to_owned(),
             name: topic.to_owned(),
         }),
-        trim: older_than_ms.map(|older_than_ms| TrimPolicy::older_than(older_than_ms)),
+        trim: older_than_ms.map(TrimPolicy::older_than),
         ..DesiredTopic::default()
     };
     desired.readers.headroom_ms = Some(HEADROOM_MS);

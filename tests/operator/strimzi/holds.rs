@@ -325,6 +325,7 @@ fn annotations_steer_the_guard(strimzi: &Strimzi) {
 
     // Settings that have been in force spend their acceptance.
     passes(strimzi, &with(MONTH, waiver, "retention.ms=2592000000"));
+    strimzi.reconcile();
     until("the acceptance to be spent", TIMEOUT, || {
         let remembered = &strimzi.kafka_topic("clicks")["metadata"]["annotations"]["tidemark.dev/remembered"];
         remembered.to_string().contains("retention.ms=2592000000")
