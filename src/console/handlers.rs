@@ -108,23 +108,26 @@ impl Console {
         self.surveys.read(address.get("cluster"), read).await
     }
 
+    async fn commands(&self, kind: StorageKind, broker: &str) -> CommandWords {
+        match &self.content.sandbox {
+            Some(sandbox) => sandbox.commands().await,
+            None => self.commands.clone().on(kind, broker),
+        }
+    }
+
     async fn view(
         &self,
         kind: StorageKind,
         surveyed: Arc<StorageSurvey>,
         address: &PageAddress,
     ) -> StorageView {
-        let mut commands = self.commands.clone();
-        if let Some(sandbox) = &self.content.sandbox {
-            commands = sandbox.commands().await;
-        }
         let folder = match &self.manifests {
             Some(manifests) => Some(manifests.read().await),
             None => None,
         };
         StorageView {
             statuses: self.statuses.read(address.get("cluster")).await,
-            commands: commands.on(kind, &surveyed.address),
+            commands: self.commands(kind, &surveyed.address).await,
             address: address.clone(),
             precision: Precision::of(kind),
             surveyed,
@@ -149,7 +152,7 @@ impl Console {
         let view = self.view(storage.kind(), Arc::clone(surveyed), &address).await;
         let freshness = self.freshness(surveyed.polled_ms, &kept);
         self.framed(
-            &draw(&view).naming_brokers(&view),
+            &draw(&view).naming_brokers(&view.commands),
             address,
             Some(freshness),
             session,
@@ -183,7 +186,7 @@ impl Console {
             ),
             None => pages::topic::page(&view, None),
         };
-        Ok((at_ms, page.naming_brokers(&view.storage)))
+        Ok((at_ms, page.naming_brokers(&view.storage.commands)))
     }
 
     fn freshness<T>(&self, at_ms: Option<i64>, kept: &Kept<T>) -> Freshness {
@@ -280,15 +283,19 @@ pub(super) async fn events(State(console): Served, Extension(session): Session, 
     let Some((at_ms, page)) = kept.last.as_deref() else {
         return console.unreachable(&kept, address, session);
     };
-    let mut freshness = console.freshness(Some(*at_ms), &kept);
-    match polled {
+    let (mut freshness, mut broker) = (console.freshness(Some(*at_ms), &kept), "");
+    match &polled {
         Some(Ok(survey)) if kept.error.is_none() => {
-            freshness = console.freshness(survey.last.as_ref().and_then(|last| last.polled_ms), &survey);
+            freshness = console.freshness(survey.last.as_ref().and_then(|last| last.polled_ms), survey);
+            broker = survey.last.as_ref().map_or("", |last| &last.address);
         }
         Some(Err(_)) => freshness.is_late = true,
         _ => {}
     }
-    console.framed(page, address, Some(freshness), session)
+    let page = page
+        .clone()
+        .naming_brokers(&console.commands(storage.kind(), broker).await);
+    console.framed(&page, address, Some(freshness), session)
 }
 
 pub(super) async fn topic(

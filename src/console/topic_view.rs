@@ -1,6 +1,6 @@
 //! What the page of a topic is made from.
 use tidemark_core::contract::{
-    DesiredTopic, EngineEvent, ObservedPartition, ObservedSegment, ObservedTopic, Outcome, PartitionTrim,
+    DesiredTopic, EngineEvent, ObservedPartition, ObservedSegment, ObservedTopic, PartitionTrim,
     PartitionVerdict, SegmentList, SettingChange, Verdict,
 };
 use tidemark_core::settings::SettingValues;
@@ -34,19 +34,18 @@ pub struct TopicView {
 
 /// What the pending change of a topic asks for.
 pub(crate) fn pending_changes(topic: &ObservedTopic) -> Vec<SettingChange> {
-    match &topic.pending {
-        // The verdict on a clamp has only what it has moved.
-        Some(pending) if pending.verdict.verdict == Outcome::Clamped => {
-            let desired = DesiredTopic {
-                config: pending.config.clone(),
-                partition_config: pending.partition_config.clone(),
-                ..DesiredTopic::default()
-            };
-            plan::differences(&desired, topic)
-        }
-        pending => pending
-            .as_ref()
-            .map_or_default(|pending| pending.verdict.changes.clone()),
+    let Some(pending) = topic.pending.as_ref().filter(|pending| !pending.deletion) else {
+        return Vec::new();
+    };
+    let desired = DesiredTopic {
+        config: pending.config.clone(),
+        partition_config: pending.partition_config.clone(),
+        ..DesiredTopic::default()
+    };
+    // On a Kafka cluster the verdict has them, and leaves out the overrides that others have made.
+    match pending.verdict.changes.is_empty() {
+        true => plan::differences(&desired, topic),
+        false => pending.verdict.changes.clone(),
     }
 }
 

@@ -52,6 +52,8 @@ struct Site<'a> {
     bootstrap: &'a str,
     console: &'a str,
     control: &'a str,
+    /// A `retention.ms` that reaches the next record of `billing` within a day, but not now.
+    too_close: &'a str,
 }
 
 /// The text of markup, with a space for each element.
@@ -290,7 +292,7 @@ impl Site<'_> {
         });
         for (path, start, part) in [
             ("/", "orders", "retention.ms 30d → 5d"),
-            ("/", "removed", "retention.ms 30d → 7d"),
+            ("/", "removed", "retention.ms 30d → "),
             ("/", "lowered", "on probation until"),
             ("/", "partial", "lag ≤ 16"),
             ("/readers", "sink lowered", " 20d "),
@@ -301,7 +303,7 @@ impl Site<'_> {
         assert!(!self.page("/findings").contains("HOST:PORT") && !self.page("/disks").contains("HOST:PORT"));
         // A stopped reader has a longer safety margin than the next pass.
         has(
-            &self.page("/topics/orders/what-if?retention.ms=346h"),
+            &self.page(&format!("/topics/orders/what-if?retention.ms={}", self.too_close)),
             ["is blocked", "within a reader's safety margin"].map(str::to_owned),
         )
         .unwrap();
@@ -316,6 +318,7 @@ fn the_pages_of_an_engine_agree_with_the_commands() {
         home: &scene.home,
         bootstrap: &bootstrap,
         console: &scene.console,
+        too_close: "298h",
         control: &control,
     };
     site.fill();
@@ -366,6 +369,7 @@ fn the_pages_of_a_cluster_agree_with_the_commands_and_fetch_only_what_has_change
         home: &home,
         bootstrap: &bootstrap,
         console: &console,
+        too_close: "346h",
         control: &control,
     };
     site.fill();

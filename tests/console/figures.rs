@@ -111,6 +111,14 @@ fn a_marker_is_no_loss(scene: &Scene, browser: &mut Browser) {
     browser.go("/topics/payments");
     assert_eq!(browser.text(".marks text.reads"), "ledger (2)");
     assert_eq!(browser.text(".marks text.loses"), "late (0)");
+    let reset = format!(
+        "code:has-text('--bootstrap-server {} --group late')",
+        scene.tidemark.bootstrap()
+    );
+    for page in ["/findings", "/events"] {
+        browser.go(page);
+        browser.on("find", &reset);
+    }
 }
 
 fn a_later_time_counts_on_every_partition(scene: &Scene, browser: &mut Browser) {

@@ -87,8 +87,9 @@ pub fn are_shown_under_run(cluster: &Cluster) {
     browser.open("/", json!({"width": 1440}));
     browser.on(
         "find",
-        "#topics tr:has-text('fulfilment.orders'):has-text('manifest is gone')",
+        "#topics tr:has-text('fulfilment.orders'):has-text('Paused')",
     );
+    browser.on("find", "#unapplied li:has-text('its manifest has been missing')");
 }
 
 fn pages_are_whole(browser: &mut Browser) {

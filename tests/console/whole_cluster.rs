@@ -278,7 +278,7 @@ fn every_topic_partition_and_group_of_a_cluster_is_shown_and_nothing_is_changed(
         ("#brokers tr", &["%"]),
         ("#steps .copy", &["--topic payments", "trim.olderThan"]),
         ("section tr", &["clicks", "90d", "retention.ms"]),
-        ("#steps p", &["clicks", "keeps records for months"]),
+        ("#steps p", &["90d", "keeps records for months"]),
     ];
     has_rows(&mut browser, "disks", &disks);
     browser.is_accessible();

@@ -142,7 +142,11 @@ impl Run {
         let mut console = console.map(|console| console.with_manifests(&self.topics, Target::Engine));
         let (data, clock) = (config.data.clone(), Arc::clone(&config.clock));
         let safety_margin = config.check_interval;
-        let bootstrap = (config.listen.port() > 0).then(|| reachable(config.listen).to_string());
+        let listen = config
+            .listeners
+            .first()
+            .map_or(config.listen, |first| first.address);
+        let bootstrap = (listen.port() > 0).then(|| reachable(listen).to_string());
         let platform = Platform::of(&config);
         let starting = Starting::begin(config, platform)
             .await

@@ -27,8 +27,7 @@ use tidemark_core::units;
 
 use super::address::PageAddress;
 use super::assets;
-use super::precision::Precision;
-use super::storage_view::StorageView;
+use super::storage_view::CommandWords;
 
 /// The rows of a list on one page.
 pub(crate) const ROWS: usize = 100;
@@ -53,7 +52,7 @@ const KEYS: [(&str, &str); 8] = [
 ];
 
 /// A page without its frame.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Page {
     pub status: StatusCode,
     title: String,
@@ -74,12 +73,12 @@ impl Page {
     }
 
     /// Puts the address of a broker, where it is known, into the commands that leave it open.
-    pub(crate) fn naming_brokers(mut self, view: &StorageView) -> Self {
-        let Some(address) = &view.commands.bootstrap else {
+    pub(crate) fn naming_brokers(mut self, commands: &CommandWords) -> Self {
+        let Some(address) = &commands.bootstrap else {
             return self;
         };
         let address = html! { (text::shell_word(address)) }.into_string();
-        let tidemark = (view.precision == Precision::Bounds).then_some("--kafka");
+        let tidemark = commands.flags.contains("--kafka").then_some("--kafka");
         for flag in ["--bootstrap-server"].into_iter().chain(tidemark) {
             self.content.0 = self
                 .content

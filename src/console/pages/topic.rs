@@ -1,7 +1,7 @@
 //! One topic: the segments of a partition, what a change would do, readers, settings and events.
 use axum::http::StatusCode;
 use maud::{Markup, html};
-use tidemark_core::contract::{ObservedTopic, Outcome, ValueSource};
+use tidemark_core::contract::{ObservedTopic, Outcome, SettingChange, ValueSource};
 use tidemark_core::keys;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::SettingValues;
@@ -212,11 +212,16 @@ fn requested<'a>(view: &'a TopicView, key: &str) -> Option<&'a str> {
     let value = own
         .and_then(|own| own.config.get(key))
         .or(pending.config.get(key));
-    // A setting that is removed has its default.
-    let mut changes = pending.verdict.changes.iter();
-    let removed =
-        changes.find(|one| one.key == key && one.partition.is_none_or(|own| own == view.partition.partition));
-    value.or(removed.map(|change| &change.to)).map(String::as_str)
+    let is_removed = |one: &SettingChange| {
+        one.key == key && one.partition.is_none_or(|own| own == view.partition.partition)
+    };
+    let removed = || {
+        pending_changes(&view.topic)
+            .iter()
+            .any(is_removed)
+            .then_some("default")
+    };
+    value.map(String::as_str).or_else(removed)
 }
 
 /// The rules of `spec.access`. A Kafka cluster has its own ACLs, which are not read.

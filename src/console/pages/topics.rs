@@ -166,7 +166,7 @@ fn row(view: &StorageView, topic: &TopicSurvey) -> Markup {
             td.name.wide[order != "lag"] { (slowest(topic, address)) }
             td.number {
                 (figures::headroom(topic.headroom(), view.precision))
-                (widgets::gauge(topic.headroom_ms(), topic.limits.and_then(|limits| limits.age_ms)))
+                @if let ShownHeadroom::Left { ms, .. } = topic.headroom() { (widgets::gauge(ms, topic.limits.and_then(|limits| limits.age_ms))) }
             }
             td.number.wide[order != "saving"] {
                 (advised(topic, address))

@@ -69,7 +69,7 @@ pub(crate) fn with_code(text: &str) -> Markup {
 
 /// A message about a topic that the page names already.
 pub(crate) fn sentence_about(topic: &str, text: &str) -> Markup {
-    sentence(without_topic(topic, text))
+    with_code(without_topic(topic, text))
 }
 
 /// The message of a condition, with a link to the page of its reason.
