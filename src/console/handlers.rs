@@ -1,5 +1,6 @@
 //! Answers the request for each page: it loads, or takes the kept copy, and has the page drawn.
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::extract::rejection::FormRejection;
 use axum::extract::{Path, State};
@@ -24,6 +25,7 @@ use super::precision::Precision;
 use super::sandbox::{self, SandboxForm};
 use super::statuses::StatusSource;
 use super::storage_view::{CommandWords, StorageView};
+use super::what_if::WhatIf;
 
 /// Pages that are loaded at one time. The operator needs connections to the same engine.
 const MOST_LOADS: usize = 8;
@@ -322,6 +324,7 @@ pub(super) async fn topic(
         address.clone(),
         headers.contains_key(FRAGMENT),
     );
+    let (kind, topic) = (storage.kind(), name.clone());
     let read = async move {
         let page = served.topic_page(&*storage, &name, &asked, is_fragment);
         served.in_turn(&*storage, Box::pin(page)).await
@@ -334,15 +337,42 @@ pub(super) async fn topic(
             Err(error) => console.framed(&error_pages::unreachable(&error), address, None, session),
         };
     }
-    let kept = console.pages.read(&address.to_string(), read).await;
-    match kept.last.as_deref() {
-        Some((at_ms, page)) => console.framed(
+    let key = address.to_string();
+    let surveyed = console.surveys.last(address.get("cluster"));
+    let surveyed = surveyed.filter(|surveyed| surveyed.survey.topic(&topic).is_some());
+    // Without a copy of this page, the survey stands in for it. A question is worth waiting for.
+    let has_stand_in = surveyed.is_some() && WhatIf::read(&address) == Ok(WhatIf::default());
+    let patience = if has_stand_in {
+        PATIENCE + PATIENCE / 8
+    } else {
+        Duration::MAX
+    };
+    let late = Kept {
+        last: None,
+        error: None,
+        is_late: true,
+    };
+    let kept = tokio::time::timeout(patience, console.pages.read(&key, read))
+        .await
+        .unwrap_or(late);
+    match (kept.last.as_deref(), surveyed) {
+        (Some((at_ms, page)), _) => console.framed(
             page,
             address,
             Some(console.freshness(Some(*at_ms), &kept)),
             session,
         ),
-        None => console.unreachable(&kept, address, session),
+        (None, Some(surveyed)) => {
+            let view = console.view(kind, Arc::clone(&surveyed), &address).await;
+            let freshness = console.freshness(surveyed.polled_ms, &kept);
+            console.framed(
+                &pages::topic::summary(&view, &topic),
+                address,
+                Some(freshness),
+                session,
+            )
+        }
+        (None, None) => console.unreachable(&kept, address, session),
     }
 }
 

@@ -13,7 +13,7 @@ const COSTLY_INTERVAL: Duration = Duration::from_secs(5);
 const COSTLY_FACTOR: u32 = 10;
 /// For so many of those intervals a page does not wait for the next such read.
 const COSTLY_INTERVALS_USED: u32 = 4;
-const MAX_KEYS: usize = 64;
+const MAX_KEYS: usize = 256;
 
 /// What there is to show.
 #[derive(Debug)]
@@ -97,6 +97,11 @@ impl<T: Send + Sync + 'static> KeptReads<T> {
             error: state.error.clone(),
             is_late,
         }
+    }
+
+    /// What is kept, without a read.
+    pub fn last(&self, key: &str) -> Option<Arc<T>> {
+        self.slots.get(key)?.state.lock().last.clone()
     }
 
     fn slot(&self, key: &str) -> Arc<Slot<T>> {

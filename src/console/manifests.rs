@@ -40,10 +40,15 @@ pub struct FolderReading {
 }
 
 impl FolderReading {
-    /// The path of the valid manifest of a topic, from the working directory of this process.
+    /// The absolute path of the valid manifest of a topic.
     pub(crate) fn path_of(&self, topic: &str) -> Option<String> {
         let (file, _) = self.topics.get(topic)?;
-        Some(self.directory.join(file).display().to_string())
+        Some(
+            std::path::absolute(self.directory.join(file))
+                .ok()?
+                .display()
+                .to_string(),
+        )
     }
 }
 

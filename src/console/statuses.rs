@@ -33,6 +33,8 @@ pub(crate) struct Statuses {
     pub unready: BTreeMap<String, UnreadyTopic>,
     /// By `namespace/name`, what is said of a manifest that is gone, while that does not count as a deletion yet.
     pub removed: BTreeMap<String, String>,
+    /// Whether a Topic that is not among them is ready.
+    pub are_complete: bool,
     /// Whether this process applies the directory of manifests.
     pub are_followed: bool,
     /// Why they could not be read.
@@ -42,7 +44,7 @@ pub(crate) struct Statuses {
 impl StatusSource {
     pub(crate) async fn read(&self, cluster: &str) -> Statuses {
         let unready = match self {
-            Self::None => Ok(Vec::new()),
+            Self::None => return Statuses::default(),
             Self::Directory(directory) => return directory.read().await,
             Self::Operator(settings) => settings
                 .clusters
@@ -60,6 +62,7 @@ impl StatusSource {
         let own = unready.into_iter().flatten().filter(|one| one.cluster == cluster);
         Statuses {
             unready: own.map(|one| (one.resource.clone(), one)).collect(),
+            are_complete: unknown.is_none(),
             unknown,
             ..Statuses::default()
         }
@@ -105,6 +108,7 @@ impl DirectoryStatuses {
         self.recalled.get_or_init(|| self.recall()).await;
         let mut statuses = Statuses {
             are_followed: true,
+            are_complete: true,
             ..Statuses::default()
         };
         for (file, errors) in self.read_files(StatusFiles::errors).await {

@@ -115,7 +115,7 @@ impl StorageView {
             TopicState::NotReady(reason)
         } else if !has_manifest && folder.is_some_and(|folder| folder.invalid.contains(&topic.name)) {
             TopicState::InvalidManifest
-        } else if owner.is_some() && self.statuses.unknown.is_none() {
+        } else if owner.is_some() && self.statuses.are_complete {
             TopicState::Applied
         } else if has_manifest
             || owner.is_some()

@@ -301,6 +301,11 @@ impl Site<'_> {
             eventually(part, TIMEOUT, || has(&self.row(path, start)?, [part.to_owned()]));
         }
         assert!(!self.page("/findings").contains("HOST:PORT") && !self.page("/disks").contains("HOST:PORT"));
+        has(
+            &self.page("/topics/paused/what-if?retention.ms=40d"),
+            ["The Topic is Paused".to_owned()],
+        )
+        .unwrap();
         // A stopped reader has a longer safety margin than the next pass.
         has(
             &self.page(&format!("/topics/orders/what-if?retention.ms={}", self.too_close)),

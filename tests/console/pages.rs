@@ -183,7 +183,8 @@ fn the_verdict_follows_the_policy_of_the_topic() {
 fn an_engine_that_does_not_answer_leaves_the_last_data_with_its_age() {
     let mut scene = Scene::build();
     let (_console, address) = console_of(scene.tidemark.control(), scene.home.path());
-    assert_shows(&address, "/", 200, &["orders"]);
+    // Only the status of its Topic would show that all is applied.
+    assert!(!assert_shows(&address, "/", 200, &["orders"]).contains("Applied"));
     scene.tidemark.kill();
     assert_shows(
         &address,
@@ -192,7 +193,13 @@ fn an_engine_that_does_not_answer_leaves_the_last_data_with_its_age() {
         &["does not answer", "This data is ", "class=\"stale\"", "orders"],
     );
     assert_shows(&address, "/readers", 200, &["does not answer", "billing"]);
-    assert_shows(&address, "/topics/orders", 502, &["does not answer"]);
+    assert_shows(
+        &address,
+        "/topics/orders",
+        200,
+        &["does not answer", "Least headroom"],
+    );
+    assert_shows(&address, "/events", 502, &["does not answer"]);
 }
 
 #[test]

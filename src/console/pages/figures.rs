@@ -85,6 +85,16 @@ pub(super) fn headroom(headroom: ShownHeadroom, precision: Precision) -> Markup 
     }
 }
 
+/// The mark of a reader that is at risk at one of these positions: now, or else only by the pending change.
+pub(super) fn risk<'a>(positions: impl Iterator<Item = (&'a ReaderSurvey, &'a PositionSurvey)>) -> Markup {
+    let at_risk = positions.filter(|(reader, on)| reader.is_at_risk_on(on));
+    match at_risk.map(|(_, on)| on.shown_headroom_ms() == Some(0)).max() {
+        Some(true) => Tone::Bad.mark("at risk"),
+        Some(false) => html! { (Tone::Bad.mark("at risk")) " " small { "by the pending change" } },
+        None => html! {},
+    }
+}
+
 /// The headroom on one partition.
 pub(super) fn headroom_on(topic: &TopicSurvey, on: &PositionSurvey, precision: Precision) -> Markup {
     match (on.shown_headroom_ms(), on.headroom_bytes) {

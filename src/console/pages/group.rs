@@ -3,7 +3,7 @@ use axum::http::StatusCode;
 use maud::{Markup, html};
 use tidemark_core::survey::{PositionSurvey, ReaderSurvey, TopicSurvey};
 
-use super::widgets::{self, Tone, plural};
+use super::widgets::{self, plural};
 use super::{Page, ROWS, error_pages, figures, first_row, pager, readers};
 use crate::precision::Precision;
 use crate::storage_view::StorageView;
@@ -27,7 +27,7 @@ pub(crate) fn page(name: &str, view: &StorageView) -> Page {
         div #state {
             div.row {
                 h1 { (widgets::name(name)) }
-                @if rows.iter().any(|(_, reader, on)| reader.is_at_risk_on(on)) { (Tone::Bad.mark("at risk")) }
+                (figures::risk(rows.iter().map(|&(_, reader, on)| (reader, on))))
             }
             p.note {
                 (first.kind.noun())

@@ -9,7 +9,7 @@ use crate::storage_view::StorageView;
 /// The errors that are listed.
 const MAX_ERRORS: usize = 20;
 /// The reasons of `Ready` that are about a Topic itself. The page of a topic explains those of the guard and the storage.
-const LISTED_REASONS: [Reason; 11] = [
+pub(super) const LISTED_REASONS: [Reason; 11] = [
     Reason::Conflict,
     Reason::DeletionUnconfirmed,
     Reason::Immutable,

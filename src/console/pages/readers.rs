@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use tidemark_core::contract::is_found_by;
 use tidemark_core::survey::{PositionSurvey, ReaderSurvey, TopicSurvey};
 
-use super::widgets::{self, MOMENT, Tone, column};
+use super::widgets::{self, MOMENT, column};
 use super::{Page, ROWS, figures, first_row, pager};
 use crate::address::PageAddress;
 use crate::precision::Precision;
@@ -43,7 +43,7 @@ pub(crate) fn page(view: &StorageView) -> Page {
                         @let closest = reader.positions.iter().min_by_key(|on| on.urgency()).map_or(0, |on| on.partition);
                         @let cause = reader.positions.iter().find_map(|on| Some(format!("partition {}: {}", on.partition, on.causes().first()?)));
                         tr {
-                            (name(reader, reader.at_risk && reader.lag() != Some(0), cause.as_slice(), address))
+                            (name(reader, &reader.positions, cause.as_slice(), address))
                             td.name { a href=(address.topic(&topic.name, Some(&closest))) { (widgets::name(&topic.name)) } }
                             td.number.wide { (figures::lag([(topic, reader)])) }
                             td.number { (figures::headroom(topic.headroom_of(reader), precision)) }
@@ -87,11 +87,16 @@ pub(super) fn kept_column() -> Markup {
     column("Kept for it", "tidemark_reader_kept_bytes")
 }
 
-fn name(reader: &ReaderSurvey, is_at_risk: bool, causes: &[String], address: &PageAddress) -> Markup {
+fn name(
+    reader: &ReaderSurvey,
+    positions: &[PositionSurvey],
+    causes: &[String],
+    address: &PageAddress,
+) -> Markup {
     html! {
         th.name scope="row" {
             (widgets::reader_link(&reader.name, address))
-            @if is_at_risk { " " (Tone::Bad.mark("at risk")) }
+            " " (figures::risk(positions.iter().map(|on| (reader, on))))
             @for cause in causes { small { (widgets::with_code(cause)) } }
         }
     }
@@ -130,7 +135,7 @@ pub(crate) fn section(view: &TopicView, topic: &TopicSurvey) -> Markup {
                         th { "Loses first record (UTC)" } th { "State" }
                     } }
                     tbody { @for (reader, on) in positions.iter().skip(first_row(view.address())).take(ROWS) { tr {
-                        (name(reader, reader.is_at_risk_on(on), &on.causes(), view.address()))
+                        (name(reader, std::slice::from_ref(on), &on.causes(), view.address()))
                         (cells(topic, on, precision))
                         @if view.topic.trim.is_some() { td.number { (precision.kept(on.kept_bytes)) } }
                         td {

@@ -12,7 +12,7 @@ use tidemark_operator::status::readiness;
 
 use super::widgets::{self, MOMENT, Tone};
 use super::{Page, events, figures, max_age, partitions, picture, readers, topics, trim, verdict, what_if};
-use crate::storage_view::TopicState;
+use crate::storage_view::{StorageView, TopicState};
 use crate::topic_view::{TopicView, pending_changes};
 
 /// Settings that are shown also where they have their default.
@@ -42,6 +42,20 @@ pub(crate) fn page(view: &TopicView, sandbox: Option<&Markup>) -> Page {
             }
             (events::table(history, None))
         } }
+    };
+    Page::new(StatusCode::OK, name, content).following(name)
+}
+
+/// What the survey has of a topic, while the storage does not tell the rest.
+pub(crate) fn summary(view: &StorageView, name: &str) -> Page {
+    let content = html! {
+        @if let Some(topic) = view.surveyed.survey.topic(name) {
+            div #state {
+                div.row { h1 { (widgets::name(name)) } (figures::state(view.state(topic))) }
+                p.note { "Retention " (topics::limits(topic)) ". Segments, settings and verdicts follow when the storage answers." }
+            }
+            (topics::tiles(view, topic))
+        }
     };
     Page::new(StatusCode::OK, name, content).following(name)
 }
@@ -79,7 +93,7 @@ fn heading(view: &TopicView) -> Markup {
             @if let Some(probation) = &topic.probation {
                 p #probation .note {
                     "A lowering is " (figures::probation(probation))
-                    @if probation.until_ms.is_some() { ": the former limits return if a reader needs them." }
+                    @if probation.until_ms.is_some() { ": the former limits return if a reader needs them. Headroom and verdicts do not count on that." }
                     @else { ", which has needed the former limits." }
                 }
             }

@@ -32,7 +32,8 @@ pub(crate) fn page(view: &StorageView) -> Page {
         h1 { "Topics" }
         p.note {
             @if surveyed.brokers > 0 { "Kafka cluster " (widgets::name(&surveyed.cluster_id)) " · " (plural(surveyed.brokers, "broker")) " · " }
-            (plural(pending, "pending change"))
+            (plural(view.topics().len(), "topic"))
+            @if pending > 0 { " · " (plural(pending, "pending change")) }
             @if let Some(percent) = surveyed.directories.iter().filter_map(DirectorySurvey::used_percent).max() {
                 " · " a href=(address.page("/disks")) { @if surveyed.directories.len() > 1 { "the fullest " } "disk " (percent) " % full" }
             }
@@ -123,9 +124,9 @@ fn totals(view: &StorageView) -> Markup {
                 @if without_size == 0 { "on all replicas" } @else { "without " (plural(without_size, "topic")) " of unknown size" }
             }))
             @if view.surveyed.survey.incomplete.is_empty() {
-                (widgets::tile("Read by all", &saving(sum(advised_saving)), &html! { "freed at the advised values" }))
+                (widgets::tile("Can be freed", &saving(sum(advised_saving)), &html! { "at the advised values" }))
             } @else {
-                (widgets::tile("Read by all", &html! { "unknown" }, &html! { "readers may be missing" }))
+                (widgets::tile("Can be freed", &html! { "unknown" }, &html! { "readers may be missing" }))
             }
             @match limited.min_by_key(|(topic, _)| topic.urgency()) {
                 Some((topic, reader)) => (widgets::tile("Closest to a loss", &figures::headroom(topic.headroom(), view.precision), &html! {
@@ -244,7 +245,7 @@ fn advice_note(topic: &TopicSurvey) -> String {
         ),
         (None, Some(why), _) => format!("nothing is advised: {why}"),
         (None, None, Err(why)) => why.to_string(),
-        (None, None, Ok(_)) => "readers need all that is kept to survive an outage".to_owned(),
+        (None, None, Ok(_)) => "no lower value is known to leave every reader time for an outage".to_owned(),
     }
 }
 

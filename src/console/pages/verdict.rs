@@ -8,6 +8,7 @@ use tidemark_core::telemetry::text::shell_word;
 use tidemark_core::units::{HOUR_MS, MINUTE_MS};
 use tidemark_core::{keys, units};
 
+use super::manifests;
 use super::widgets::{self, MOMENT, Tone, plural};
 use crate::topic_view::TopicView;
 
@@ -44,12 +45,15 @@ pub fn answer(view: &TopicView) -> Markup {
 fn summary(view: &TopicView, verdict: &Verdict) -> Markup {
     let (attention, words) = verdict.summary();
     let overtaken = overtaken(view);
+    // The guard is asked about the settings alone. A new value replaces a pending change, and with it that reason.
+    let unready = view.storage.unready(&view.topic.name).map(|one| one.reason);
+    let obstacle = unready.filter(|reason| manifests::LISTED_REASONS.contains(reason));
     let tone = match attention {
         _ if verdict.verdict == Outcome::Clamped => Tone::Partly,
         _ if verdict.reason == Reason::LossAccepted => Tone::Bad,
         Attention::Blocked => Tone::Bad,
         Attention::Deletion | Attention::Warning => Tone::Partly,
-        _ if !overtaken.is_empty() => Tone::Partly,
+        _ if !overtaken.is_empty() || obstacle.is_some() => Tone::Partly,
         Attention::Safe | Attention::Unchanged => Tone::Good,
     };
     let at_risk = verdict.readers.len() + verdict.more_readers as usize;
@@ -57,6 +61,9 @@ fn summary(view: &TopicView, verdict: &Verdict) -> Markup {
     html! {
         div class={ "banner " (tone.class()) } {
             p { (tone.mark(&if words.starts_with("changes") { format!("This {words}") } else { format!("The change {words}") })) " " (widgets::sentence_about(&view.topic.name, &verdict.parts().finding)) }
+            @if let Some(reason) = obstacle {
+                p.warning { "This is the verdict on the settings alone. The Topic is " (reason) ", which can keep an edit from being applied." }
+            }
             (sentences(verdict))
             p.note {
                 (at_risk) " of " (plural(verdict.readers_checked, "reader")) " at risk"
@@ -315,7 +322,8 @@ fn next_steps(view: &TopicView) -> Markup {
         div #copies .columns { @for (what, text) in texts {
             (widgets::copyable(&text, what))
         } }
-        @if has_command && needs_manifest { p.note { "The command checks the manifest, so put these lines into it first." } }
+        @if has_command && needs_manifest { p.note { "The command checks the manifest, so put these lines into it first."
+            @if view.manifest().is_none() { " The name of its file is a guess." } } }
         @if has_command && view.question.later_ms > 0 { p.note { "The command checks the change as of now, not as seen later." } }
     }
 }
