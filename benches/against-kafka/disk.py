@@ -1,6 +1,7 @@
 """What the bare disk allows a broker that flushes. Each flush takes `delay_ms` longer, as under `--flush-ms`."""
 
 import concurrent.futures
+import contextlib
 import os
 import tempfile
 import time
@@ -16,14 +17,13 @@ def append(file: BinaryIO, block: bytes, delay_ms: int) -> None:
 
 def rate(files: int, block_bytes: int, delay_ms: int, seconds: float = 2) -> dict[str, float]:
     """Round after round, each file gets a block, and all are flushed side by side."""
-    opened = [tempfile.TemporaryFile(buffering=0) for _ in range(files)]
-    block, rounds, start = os.urandom(block_bytes), 0, time.monotonic()
-    with concurrent.futures.ThreadPoolExecutor(files) as pool:
+    block, rounds = os.urandom(block_bytes), 0
+    with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(files) as pool:
+        opened = [stack.enter_context(tempfile.TemporaryFile(buffering=0)) for _ in range(files)]
+        start = time.monotonic()
         while (took := time.monotonic() - start) < seconds:
             list(pool.map(lambda file: append(file, block, delay_ms), opened))
             rounds += 1
-    for file in opened:
-        file.close()
     return {"MB/s": rounds * files * block_bytes / 1e6 / took}
 
 

@@ -44,6 +44,9 @@ pub fn for_each_entry(
     })
 }
 
+/// Other systems may report a failed write-out to one descriptor only.
+pub const TELLS_EACH_DESCRIPTOR: bool = false;
+
 /// Does nothing: the next flush writes the range.
 pub fn start_writeback(_file: BorrowedFd<'_>, _range: Range<u64>) {}
 

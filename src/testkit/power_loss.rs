@@ -19,6 +19,19 @@ pub fn lose_end_of_log(partition: &Path, kept_bytes: u64) {
         .expect("our own file");
 }
 
+/// Removes all that a data directory knows of flushes, so that a start reads every segment and takes a cut end for torn.
+#[track_caller]
+pub fn forget_flushes(data: &Path) {
+    let logs = data.join("logs");
+    let notes = fs::read_dir(&logs).expect("a data directory");
+    let notes = notes.map(|partition| partition.expect("an entry").path().join("flushed-offset"));
+    for file in notes.chain([logs.join("recovery-point-offset-checkpoint")]) {
+        if file.exists() {
+            fs::remove_file(file).expect("our own file");
+        }
+    }
+}
+
 /// Names the page cache that got the records of each reservation of offsets in a data directory.
 #[track_caller]
 pub fn set_page_cache(data: &Path, name: &str) {

@@ -5,6 +5,7 @@ use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::adapter::{Adapter, Cell};
 use crate::matrix::{java, python};
+use crate::support::power_loss::{forget_flushes, lose_end_of_log};
 use crate::support::process::Start;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::Tidemark;
@@ -46,8 +47,8 @@ fn reads_what_took_the_place_of_a_lost_end(start: &Start) -> Cell {
     client.open("reader", "t", 0, json!("beginning"), "earliest")?;
     assert_eq!(client.take("reader", 100)?.len(), 100);
     engine.kill();
-    let file = std::fs::File::options().write(true).open(&log).unwrap();
-    file.set_len(kept).unwrap();
+    lose_end_of_log(&engine.partition("t", 0), kept);
+    forget_flushes(&engine.data());
     engine.start_again();
     produce(&engine, "new", 80);
     // Not from 100 on, where it stood, but from where its log and this one parted.

@@ -79,20 +79,19 @@ async fn every_kind_of_reader_blocks_a_lowering_until_it_has_committed() {
         groups.iter().any(|group| group.kind == Some(GroupType::Streams)),
         "{groups:?}"
     );
-    // Its limit is the broker's, which is in hours. An unknown position is no emergency.
-    let below = tidemark([
-        "readers",
-        "--kafka",
-        kafka.bootstrap(),
-        "stopped",
-        "--below",
-        "6d",
-    ]);
-    until_printed(
-        &below,
-        0,
-        "stopped 0 stopped unknown unknown at most 2d at least 4d 23h",
-    );
+    // Its limit is the broker's, which is in hours. Only the bound of its headroom is known.
+    for (limit, code) in [("4d", 0), ("6d", 1)] {
+        let below = tidemark([
+            "readers",
+            "--kafka",
+            kafka.bootstrap(),
+            "stopped",
+            "--below",
+            limit,
+        ]);
+        let row = "stopped 0 stopped unknown unknown at most 2d at least 4d 23h";
+        until_printed(&below, code, row);
+    }
     std::fs::write(home.join("commit"), "").unwrap();
     for kind in KINDS {
         until_printed(&plan(kind), 0, "1 reader checked");

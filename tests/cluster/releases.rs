@@ -104,12 +104,14 @@ impl Scene {
         self.runtime.block_on(produce(&self.client, partitions, &batch));
     }
 
+    fn commit_on_wide(&self, worker: usize, offset: i64) {
+        let (group, topics) = (format!("worker-{worker}"), ["wide".to_owned()]);
+        let commit = commit_all(&self.client, &group, &topics, WIDE_PARTITIONS, offset);
+        self.runtime.block_on(commit);
+    }
+
     fn catch_up_on_wide(&self, workers: Range<usize>) {
-        for worker in workers {
-            let (group, topics) = (format!("worker-{worker}"), ["wide".to_owned()]);
-            let commit = commit_all(&self.client, &group, &topics, WIDE_PARTITIONS, RECORDS);
-            self.runtime.block_on(commit);
-        }
+        workers.for_each(|worker| self.commit_on_wide(worker, RECORDS));
     }
 
     fn retention_ms(&self, topic: &str) -> Option<i64> {
@@ -399,6 +401,13 @@ fn bounds_keep_a_vanished_group(scene: &Scene, since: &str) {
     });
     scene.until_reason("wide", "Ready", "SlowReader");
     assert_eq!(scene.status("wide").unwrap()["plan"]["since"], since);
+    // At the end of the log it would count as having skipped, so it first comes back where it stood.
+    scene.commit_on_wide(1, 3);
+    eventually("its commit to be seen", TIMEOUT, || {
+        let status = scene.status("wide").unwrap().to_string();
+        let is_back = status.contains("group worker-1, partition 0: committed offset 3");
+        is_back.then_some(()).ok_or(status)
+    });
     scene.catch_up_on_wide(0..2);
     scene.until_reason("wide", "Ready", "Applied");
     assert_eq!(scene.retention_ms("wide"), Some(DAY_MS));

@@ -25,7 +25,7 @@ const DECLARED: [(&str, &str, &str, &str); 7] = [
     (
         "orders",
         "{retention.ms: 30d}",
-        "{retention.ms: 5d}",
+        "{retention.ms: 5d}, readers: {headroom: 12h}",
         "SlowReader",
     ),
     ("removed", "{retention.ms: 30d}", "{}", "SlowReader"),
@@ -52,7 +52,7 @@ struct Site<'a> {
     bootstrap: &'a str,
     console: &'a str,
     control: &'a str,
-    /// A `retention.ms` that reaches the next record of `billing` within a day, but not now.
+    /// A `retention.ms` that reaches the next record of `billing` within its safety margin, but not now.
     too_close: &'a str,
 }
 
@@ -306,7 +306,6 @@ impl Site<'_> {
             ["The Topic is Paused".to_owned()],
         )
         .unwrap();
-        // A stopped reader has a longer safety margin than the next pass.
         has(
             &self.page(&format!("/topics/orders/what-if?retention.ms={}", self.too_close)),
             ["is blocked", "within a reader's safety margin"].map(str::to_owned),

@@ -11,6 +11,7 @@ use kafka_protocol::protocol::StrBytes;
 use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::scene::run;
+use crate::support::power_loss::{forget_flushes, lose_end_of_log};
 use crate::support::temp::TempDir;
 use crate::support::tidemark::Tidemark;
 
@@ -88,11 +89,8 @@ fn a_client_that_has_read_a_lost_end_finds_out_where_its_log_parted() {
     });
     // The power goes: what was never flushed is gone, and a reader is at 100.
     engine.kill();
-    std::fs::File::options()
-        .write(true)
-        .open(&log)
-        .and_then(|file| file.set_len(kept))
-        .unwrap();
+    lose_end_of_log(&engine.partition("t", 0), kept);
+    forget_flushes(&engine.data());
     engine.start_again();
     run(async {
         let mut client = Client::connect(engine.bootstrap(), "reader").await.unwrap();

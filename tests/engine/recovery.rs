@@ -12,6 +12,7 @@ use tidemark_operator::source::directory::{DirectorySettings, DirectorySource};
 use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::scene::{T, run};
+use crate::support::power_loss::forget_flushes;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, tidemark};
 use crate::support::wait::{TIMEOUT, eventually};
@@ -43,7 +44,7 @@ fn killed_with_three_segments(home: &TempDir) -> Tidemark {
         }
     });
     running.kill();
-    let _ = std::fs::remove_file(running.data().join("logs/recovery-point-offset-checkpoint"));
+    forget_flushes(&running.data());
     running
 }
 

@@ -1,6 +1,7 @@
 //! The figures and states of a survey, as every page shows them.
 use maud::{Markup, html};
 use tidemark_core::contract::{ObservedProbation, SettingChange};
+use tidemark_core::reason::Reason;
 use tidemark_core::survey::{PositionSurvey, ReaderSurvey, ShownHeadroom, TopicSurvey};
 use tidemark_core::units;
 
@@ -22,7 +23,7 @@ pub(super) fn state(state: TopicState) -> Markup {
             TopicState::ManifestGone => (Tone::Partly.mark("manifest is gone")),
             TopicState::NotReady(reason) => (Tone::of_unready(reason).mark(reason.as_str())),
             TopicState::InvalidManifest => (Tone::Bad.mark("invalid manifest")),
-            TopicState::Applied => (Tone::Good.mark("Applied")),
+            TopicState::Applied => (Tone::Good.mark(Reason::Applied.as_str())),
             TopicState::Declared => span.mark.plain { "declared" },
             TopicState::DeclaredElsewhere => span.mark.plain { "declared elsewhere" },
             TopicState::Undeclared => span.quiet { "not declared" },

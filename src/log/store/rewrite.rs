@@ -45,7 +45,7 @@ impl FlushWitness {
 
     /// Follows the close of the store. Returns whether the disk has all that the file shows.
     pub fn close(self, path: &Path) -> bool {
-        let is_sound = cfg!(target_os = "linux") && self.0.sync_data().is_ok();
+        let is_sound = tidemark_platform::TELLS_EACH_DESCRIPTOR && self.0.sync_data().is_ok();
         if is_sound {
             let modified = self.0.metadata().and_then(|file| file.modified());
             // Without the mark, the next start rewrites.

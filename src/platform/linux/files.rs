@@ -75,6 +75,9 @@ pub fn rename_new(from: &Path, to: &Path) -> io::Result<()> {
     }
 }
 
+/// Whether a failed write-out of a file fails the next fsync of each descriptor that was open at that time.
+pub const TELLS_EACH_DESCRIPTOR: bool = true;
+
 /// One word that names the present boot and the mount of `path`. Writes that were not synced last as long as both.
 ///
 /// Before Linux 6.8 a new mount may get the id of an earlier one, and before 5.8 every mount has the id 0.

@@ -5,8 +5,8 @@ mod sandbox;
 mod sockets;
 
 pub use files::{
-    TO_TRAVERSE, for_each_entry, open_without_links, page_cache_id, rename_new, start_writeback,
-    stat_without_links,
+    TELLS_EACH_DESCRIPTOR, TO_TRAVERSE, for_each_entry, open_without_links, page_cache_id, rename_new,
+    start_writeback, stat_without_links,
 };
 pub use process::{WANTED_OPEN_FILES, boot_id_and_uptime, memory_limit, memory_use, open_descriptors};
 pub use sandbox::{CAN_CONFINE, confine_thread};

@@ -39,7 +39,7 @@ pub fn has_a_way_out(node: &Node, client: &mut Client) {
     let shown = node.shell(&show);
     for part in [
         "the volume is full",
-        r#"patch topics.tidemark.dev/views --type merge -p '{"spec":{"trim":{"olderThan":"0s"}}}'"#,
+        r#"patch topics.tidemark.dev/views --type merge -p '{"spec":{"trim":{"olderThan":"0s","readFor":"10s"}}}'"#,
         "it empties 2 partitions",
     ] {
         assert!(shown.contains(part), "{part}: {shown}");

@@ -87,6 +87,15 @@ pub fn annotations_trim_and_check(strimzi: &Strimzi, operator: &mut Operator, ma
 
     records_that_only_memory_keeps_are_named(strimzi);
     move_with_a_restart(strimzi, operator, &trimming);
+    // At the end of the log it would count as having skipped, so it first comes back where it stood.
+    strimzi.commit("nightly", TOPIC, 3);
+    eventually("its commit to be seen", TIMEOUT, || {
+        let status =
+            strimzi.kafka_topic(TOPIC)["metadata"]["annotations"]["tidemark.dev/trim-status"].to_string();
+        (status.contains("nightly") && !status.contains("gone"))
+            .then_some(())
+            .ok_or(status)
+    });
     strimzi.commit("nightly", TOPIC, 10);
 
     apply(strimzi, &annotated(trimming.clone(), super::PAUSE, "true"));
