@@ -73,7 +73,10 @@ impl Command {
     fn trimmed(&self) -> DesiredTopic {
         let older_than_ms = self.terms.spec.older_than_days.unwrap() * DAY_MS;
         DesiredTopic {
-            trim: Some(TrimPolicy::older_than(older_than_ms)),
+            trim: Some(TrimPolicy {
+                older_than_ms,
+                read_for_ms: self.terms.spec.read_for_s.map(|seconds| seconds * 1_000),
+            }),
             ..self.desired(self.former.clone())
         }
     }

@@ -31,6 +31,7 @@ pub struct Spec {
     pub delete_retention_days: Option<i64>,
     pub max_age_days: Option<i64>,
     pub older_than_days: Option<i64>,
+    pub read_for_s: Option<i64>,
     pub min_age_days: Option<i64>,
     pub required: Option<&'static str>,
     pub headroom_s: Option<i64>,
@@ -82,6 +83,7 @@ impl Spec {
             delete_retention_days: None,
             max_age_days: None,
             older_than_days: None,
+            read_for_s: None,
             min_age_days: None,
             required: None,
             headroom_s: Some(0),
@@ -144,7 +146,7 @@ impl Spec {
             "config": self.config(),
             "minAge": unit(self.min_age_days, "d"),
             "maxAge": unit(self.max_age_days, "d"),
-            "trim": unit(self.older_than_days, "d").map(|age| json!({"olderThan": age})),
+            "trim": unit(self.older_than_days, "d").map(|age| json!({"olderThan": age, "readFor": unit(self.read_for_s, "s")})),
             "readers": {
                 "headroom": unit(self.headroom_s, "s"),
                 "required": Vec::from_iter(self.required),
@@ -187,6 +189,13 @@ impl Rule {
 impl Terms {
     pub fn margin_ms(self) -> i64 {
         self.spec.headroom_s.unwrap_or(DEFAULT_MARGIN_S) * 1_000
+    }
+
+    /// How long every reader has to have been past a record before it is trimmed.
+    pub fn read_for_ms(self) -> i64 {
+        self.spec
+            .read_for_s
+            .map_or(self.margin_ms(), |seconds| seconds * 1_000)
     }
 
     pub fn required(self) -> impl Iterator<Item = &'static str> {

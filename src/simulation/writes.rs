@@ -182,7 +182,7 @@ impl World {
 
     fn send_trim(&mut self, process: usize, terms: Option<Terms>, partition: Partition, below: i64) -> Trim {
         let (facts, now_ms) = (&self.processes[process], self.now_ms());
-        let margin_ms = terms.map_or(0, Terms::margin_ms);
+        let read_for_ms = terms.map_or(0, Terms::read_for_ms);
         let trim = Trim {
             sent: Sent {
                 is_command: facts.is_command,
@@ -191,7 +191,7 @@ impl World {
             partition: partition.number,
             below,
             started_ms: facts.started_ms,
-            polls: facts.complete_polls_since(partition.topic, now_ms - margin_ms),
+            polls: facts.complete_polls_since(partition.topic, now_ms - read_for_ms),
         };
         let (log, defaults) = (self.cluster.log(partition), self.cluster.image.defaults);
         self.check(

@@ -37,6 +37,7 @@ pub struct Manifest {
     pub config: Config,
     pub readers: ReadersPolicy,
     pub older_than_ms: Option<i64>,
+    pub read_for_ms: Option<i64>,
     pub max_age_ms: Option<i64>,
     /// The operation that its access rule allows.
     pub access: Option<Operation>,
@@ -182,7 +183,10 @@ impl Manifest {
             Edit::CommitLastRead => readers.commit_last_read = Vec::from_iter(is_set.then_some(group)),
             Edit::MinAge => readers.min_age_ms = age_ms,
             Edit::MaxAge => self.max_age_ms = random.pick(&[None, Some(10 * DAY_MS), Some(40 * DAY_MS)]),
-            Edit::Trim => self.older_than_ms = age_ms,
+            Edit::Trim => {
+                self.older_than_ms = age_ms;
+                self.read_for_ms = random.pick(&[None, None, Some(0), Some(20 * MINUTE_MS)]);
+            }
             Edit::Access => self.access = is_set.then(|| random.pick(&Operation::ALL)),
             Edit::Deletion if is_set => {
                 self.deletion_policy = DeletionPolicy::Delete;
@@ -235,7 +239,7 @@ impl Manifest {
             "partitionConfig": Vec::from_iter(partitions),
             "minAge": readers.min_age_ms,
             "maxAge": self.max_age_ms,
-            "trim": self.older_than_ms.map(|ms| json!({"olderThan": ms})),
+            "trim": self.older_than_ms.map(|ms| json!({"olderThan": ms, "readFor": self.read_for_ms})),
             "access": access,
             "deletionPolicy": self.deletion_policy,
             "deletionDelay": self.deletion_delay_ms,

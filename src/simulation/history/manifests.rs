@@ -93,6 +93,7 @@ impl Team<'_> {
                 spec.older_than_days = random.pick(&[None, Some(5), Some(5), Some(5), Some(15)]);
                 spec.required = random.pick(&[None, None, None, Some(target.group)]);
                 spec.headroom_s = random.pick(&MARGINS_S);
+                spec.read_for_s = random.pick(&[None, None, None, Some(0), Some(40)]);
             }
         });
     }

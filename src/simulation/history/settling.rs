@@ -31,6 +31,7 @@ impl Team<'_> {
         for spec in &mut self.specs {
             *spec = Spec {
                 headroom_s: Some(0),
+                read_for_s: None,
                 min_age_days: None,
                 behind_at_most_ms: None,
                 adopts: true,

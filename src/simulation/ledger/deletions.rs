@@ -30,7 +30,7 @@ impl Ledger {
         else {
             return Err(Breach::TrimmedUndeclared.because("no valid declaration has trim"));
         };
-        if sent.at_ms - terms.margin_ms() < trim.started_ms {
+        if sent.at_ms - terms.read_for_ms() < trim.started_ms {
             return Err(Breach::TrimmedWithinMargin.because("its process has not run for that long"));
         }
         self.trims_no_table(trim, defaults)?;
@@ -97,7 +97,7 @@ impl Ledger {
         if let Some(group) = positions.find(terms, (sent.checked_ms, sent.at_ms), holds) {
             return fail(Breach::TrimmedUnread, &format!("{group} had not read it"));
         }
-        let first = (trim.started_ms, sent.at_ms - terms.margin_ms());
+        let first = (trim.started_ms, sent.at_ms - terms.read_for_ms());
         let mut periods = trim.polls.iter().copied().chain([first]);
         if let Some(group) =
             periods.find_map(|period| positions.find(terms, period, |one| one.has_not_read(record)))

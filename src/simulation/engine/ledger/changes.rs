@@ -23,7 +23,7 @@ fn declared(topic: &ObservedTopic) -> impl PartialEq + Debug {
         (
             &topic.readers_policy,
             &topic.access,
-            older_than_ms(topic),
+            trim(topic),
             topic.max_age.as_ref().map(|age| age.max_age_ms),
         ),
         (
@@ -34,8 +34,12 @@ fn declared(topic: &ObservedTopic) -> impl PartialEq + Debug {
     )
 }
 
-pub(super) fn older_than_ms(topic: &ObservedTopic) -> Option<i64> {
-    topic.trim.as_ref().map(|trim| trim.older_than_ms)
+/// `olderThan` and `readFor`.
+pub(super) fn trim(topic: &ObservedTopic) -> Option<(i64, Option<i64>)> {
+    topic
+        .trim
+        .as_ref()
+        .map(|trim| (trim.older_than_ms, trim.read_for_ms))
 }
 
 fn probation_end_ms(topic: &ObservedTopic) -> Option<i64> {
@@ -112,7 +116,7 @@ impl Ledger {
             log.observed = found.log_start..found.log_end;
         }
         topic.has_drifted |= actor == Actor::Client;
-        if older_than_ms(&before) != older_than_ms(found) {
+        if trim(&before) != trim(found) {
             topic.trim_looks.clear();
             topic.starts_since_trim_edit = 0;
         }

@@ -1,7 +1,7 @@
 //! Where each log starts after a pass: exactly by the limits in force, unless a promise or trim has a say.
 use tidemark_core::contract::ReadersPolicy;
 
-use super::changes::older_than_ms;
+use super::changes::trim;
 use super::log::Log;
 use super::readers::{Counted, is_throwaway, slowest};
 use super::topic::{Topic, margin_ms};
@@ -83,7 +83,7 @@ impl Ledger {
                 format_args!("partition {partition} begins at {found}"),
             )
         };
-        let Some(older_than_ms) = older_than_ms(&topic.observed).filter(|_| !is_stopped) else {
+        let Some((older_than_ms, read_for_ms)) = trim(&topic.observed).filter(|_| !is_stopped) else {
             return check(found == log.bases[0], Breach::TrimmedUndeclared);
         };
         let old_to = log.kept_by_pass(
@@ -95,15 +95,16 @@ impl Ledger {
             now_ms,
         );
         let next = topic.trim_looks.last().unwrap().1[partition];
-        let read = topic.read_since(partition, now_ms - margin_ms);
+        let read_for_ms = read_for_ms.unwrap_or(margin_ms);
+        let read = topic.read_since(partition, now_ms - read_for_ms);
         let long_read =
-            read.and_then(|(at_ms, _)| topic.read_since(partition, at_ms - margin_ms / LOOKS_PER_MARGIN));
+            read.and_then(|(at_ms, _)| topic.read_since(partition, at_ms - read_for_ms / LOOKS_PER_MARGIN));
         let long_read = long_read.filter(|(at_ms, _)| *at_ms > topic.margin_since_ms);
         let [read_to, long_read_to] = [read, long_read].map(|look| Some(look?.1));
         // A start is a further look, and so changes which of the later ones come too soon to count.
         self.volatile.has_overlooked_position |=
             read_to != long_read_to && found < old_to.min(log.boundary_below(read_to.unwrap_or(0)));
-        if read.is_none_or(|(at_ms, _)| at_ms - topic.trim_looks[0].0 <= margin_ms / LOOKS_PER_MARGIN) {
+        if read.is_none_or(|(at_ms, _)| at_ms - topic.trim_looks[0].0 <= read_for_ms / LOOKS_PER_MARGIN) {
             self.volatile.starts_within_trim_margin = topic.starts_since_trim_edit;
         }
         check(found <= old_to, Breach::TrimmedYoung)?;

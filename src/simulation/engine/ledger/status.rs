@@ -2,7 +2,7 @@
 use tidemark_core::reason::Reason;
 use tidemark_operator::resource::conditions::{READY, RETENTION_APPLIED};
 
-use super::changes::older_than_ms;
+use super::changes::trim;
 use super::topic::pending_config;
 use super::{Ledger, ensure};
 use crate::engine::operator::Resource;
@@ -62,7 +62,7 @@ impl Ledger {
             && !observed.paused
             && observed.partitions.len() >= manifest.partitions
             && observed.readers_policy == manifest.readers
-            && older_than_ms(observed) == manifest.older_than_ms
+            && trim(observed) == manifest.older_than_ms.map(|ms| (ms, manifest.read_for_ms))
             && observed.max_age.as_ref().map(|age| age.max_age_ms) == manifest.max_age_ms
             && observed.access.is_empty() == manifest.access.is_none()
             && observed.deletion_due_ms.is_none()
