@@ -1,4 +1,4 @@
-//! What access rules do beyond Kafka's ACLs, with which `tests/kafka/authorization` compares them.
+//! What access rules do beyond Kafka's ACLs, with which `tests/compatibility/authorization` compares them.
 use kafka_protocol::messages::*;
 use serde_json::{Value, json};
 use tidemark_broker::apis::{text, topic_name};

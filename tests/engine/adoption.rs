@@ -8,7 +8,7 @@ use tidemark_engine::offline::AtRest;
 use tidemark_log::store::{Batch, Store, Table};
 use tidemark_operator::plan::is_in_force;
 
-use crate::doors::{POLICY_VIOLATION, set};
+use crate::admin_requests::{POLICY_VIOLATION, set};
 use crate::scene::{DAY, Desired, Scene};
 use crate::state_missing::confirm;
 

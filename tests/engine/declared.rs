@@ -8,7 +8,7 @@ use tidemark_core::storage::Storage as _;
 use tidemark_engine::config::EngineConfig;
 use tidemark_engine::offline::AtRest;
 
-use crate::doors::{POLICY_VIOLATION, delete_records, delete_topic, set};
+use crate::admin_requests::{POLICY_VIOLATION, delete_records, delete_topic, set};
 use crate::scene::{DAY, Desired, HOUR, Scene, T};
 
 fn declaring(name: &str, behind_at_most_ms: i64) -> Desired {

@@ -5,7 +5,7 @@ use tidemark_core::reason::Reason;
 use tidemark_core::storage::Storage as _;
 use tidemark_operator::reconcile::due_deletions::request_due;
 
-use crate::doors::{POLICY_VIOLATION, delete_topic};
+use crate::admin_requests::{POLICY_VIOLATION, delete_topic};
 use crate::scene::{DAY, Desired, HOUR, Scene, T, owner};
 
 fn delayed() -> Desired {

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use tidemark_engine::config::EngineConfig;
 use tidemark_protocol::client::ClientRecord;
 
-use crate::doors::delete_records;
+use crate::admin_requests::delete_records;
 use crate::scene::{DAY, Desired, HOUR, Scene, T};
 
 fn base() -> Desired {

@@ -3,7 +3,7 @@
 use tidemark_core::contract::{OnLoss, Outcome, Verdict};
 use tidemark_protocol::client::ClientRecord;
 
-use crate::doors::set;
+use crate::admin_requests::set;
 use crate::scene::{DAY, Desired, Scene, T};
 
 const IGNORE_AHEAD: &str = "tidemark.ignore.timestamps.ahead.ms";

@@ -4,7 +4,7 @@ use tidemark_core::storage::Storage as _;
 use tidemark_protocol::client::{Client, ClientRecord};
 use tidemark_testkit::member::Member;
 
-use crate::doors::delete_topic;
+use crate::admin_requests::delete_topic;
 use crate::scene::{DAY, Desired, HOUR, MINUTE, Scene};
 use crate::slow_disk::create;
 use crate::support::temp::TempDir;

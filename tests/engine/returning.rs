@@ -10,7 +10,7 @@ use tidemark_operator::backend::engine_survey::survey;
 use tidemark_protocol::client::ClientRecord;
 use tidemark_testkit::member::Member;
 
-use crate::doors::delete_records;
+use crate::admin_requests::delete_records;
 use crate::members::{committed, group_id, topic_name};
 use crate::scene::{DAY, Desired, MINUTE, Scene, code, eventually};
 use crate::trim::markers::transact;

@@ -10,7 +10,7 @@ use tidemark_engine::offline::AtRest;
 use tidemark_log::fs::checkpoints::parse_id;
 use tidemark_log::store::Table;
 
-use crate::doors::{POLICY_VIOLATION, delete_records, delete_topic, set};
+use crate::admin_requests::{POLICY_VIOLATION, delete_records, delete_topic, set};
 use crate::remembered::while_stopped;
 use crate::scene::{DAY, Desired, Scene};
 use crate::support::random::Random;

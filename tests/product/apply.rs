@@ -1,4 +1,4 @@
-//! `tidemark apply` on the engine; `tests/cluster/apply.rs` has it on a Kafka cluster.
+//! `tidemark apply` on the engine; `tests/kafka_cluster/apply.rs` has it on a Kafka cluster.
 use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::sync::Arc;

@@ -50,11 +50,7 @@ fn shipped() -> Vec<(String, String)> {
         let code = source.split("#[cfg(test)]\nmod tests {").next().unwrap();
         (name(&file), code.to_owned())
     });
-    let is_test = |name: &str| {
-        ["tests.rs", "/tests/", "testkit/", "simulation/"]
-            .iter()
-            .any(|part| name.contains(part))
-    };
+    let is_test = |name: &str| ["tests.rs", "/tests/"].iter().any(|part| name.contains(part));
     sources.filter(|(name, _)| !is_test(name)).collect()
 }
 

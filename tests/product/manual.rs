@@ -63,7 +63,7 @@ fn each_exception_of_the_ledger_has_its_row() {
     let cited = Regex::new(r#""([A-Z][a-z]+(?: [a-z]+)+)""#).unwrap();
     let limits = read("docs/reference/limits.md");
     let mut found = 0;
-    for file in std::fs::read_dir(source("src/simulation/ledger")).unwrap() {
+    for file in std::fs::read_dir(source("tests/support/simulation/ledger")).unwrap() {
         let code = std::fs::read_to_string(file.unwrap().path()).unwrap();
         let comments = code.lines().filter(|line| line.trim_start().starts_with("//"));
         for name in comments.flat_map(|line| cited.captures_iter(line)) {

@@ -45,7 +45,7 @@ impl Clone {
             clone.write(file, &std::fs::read_to_string(peers::source(file)).unwrap());
         }
         clone.write("tests/peers/install", installer);
-        clone.write("tests/pure/main.rs", "");
+        clone.write("tests/retention/main.rs", "");
         clone
     }
 
@@ -190,7 +190,13 @@ mod needs_peers {
         ));
         let mut manifest = "[workspace]\n[package]\nname = \"outline\"\nedition = \"2024\"\n".to_owned();
         for tier in [
-            "clients", "cluster", "console", "kafka", "node", "operator", "tools",
+            "clients",
+            "compatibility",
+            "console",
+            "kafka_cluster",
+            "node",
+            "operator",
+            "tools",
         ] {
             manifest.push_str(&format!("\n[[test]]\nname = \"{tier}\"\ntest = false\n"));
             clone.write(&format!("tests/{tier}/main.rs"), "");
@@ -198,10 +204,10 @@ mod needs_peers {
         clone.write("Cargo.toml", &manifest);
         for (file, tests) in [
             ("src/lib.rs", "test!(unit);"),
-            ("tests/kafka/main.rs", "test!(broker);"),
+            ("tests/compatibility/main.rs", "test!(broker);"),
             ("tests/tools/main.rs", "test!(#[ignore] tool);"),
             (
-                "tests/pure/main.rs",
+                "tests/retention/main.rs",
                 "test!(plain); test!(#[ignore] long); mod needs_peers { test!(#[ignore] peer); }",
             ),
         ] {
@@ -258,10 +264,13 @@ mod needs_peers {
     fn tiers_names_and_long_select_tests() {
         let clone = package();
         for (arguments, expected) in [
-            ("pure", "0: 2 passed, 0 failed, 1 skipped: peer plain"),
-            ("--long pure", "0: 3 passed, 0 failed: long peer plain"),
-            ("pure kafka -- broker", "0: 1 passed, 0 failed: broker"),
-            ("kafka -- misspelt", "1: 0 passed, 1 failed: "),
+            ("retention", "0: 2 passed, 0 failed, 1 skipped: peer plain"),
+            ("--long retention", "0: 3 passed, 0 failed: long peer plain"),
+            (
+                "retention compatibility -- broker",
+                "0: 1 passed, 0 failed: broker",
+            ),
+            ("compatibility -- misspelt", "1: 0 passed, 1 failed: "),
         ] {
             assert_eq!(outcome(&clone, &format!("tests/run {arguments}")), expected);
         }
@@ -272,7 +281,7 @@ mod needs_peers {
     fn an_unknown_tier_or_option_is_reported_with_the_valid_ones() {
         let clone = Clone::new(HANGING);
         for (argument, wanted) in [
-            ("units", "the tiers are: lint unit pure"),
+            ("units", "the tiers are: lint unit retention"),
             ("--fast", "see tests/run --help"),
         ] {
             let output = clone.start("tests/run").arg(argument).output();

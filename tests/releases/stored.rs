@@ -412,7 +412,7 @@ fn the_kept_topic_is_guarded_and_handed_back(opened: &mut Opened) {
     assert_eq!(opened.kafka.delete_topic("wire"), 0);
 }
 
-/// `tests/cluster/releases.rs` records these directories, and runs on them.
+/// `tests/kafka_cluster/releases.rs` records these directories, and runs on them.
 #[test]
 fn directories_of_run_with_kafka_are_read_whole() {
     for archive in records("run-kafka.tar.zst") {

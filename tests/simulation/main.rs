@@ -8,6 +8,7 @@
 
 mod added_partitions;
 mod clamps;
+mod commit_patterns;
 mod common;
 mod compaction;
 mod companies;
@@ -21,12 +22,11 @@ mod faults;
 mod forgotten;
 mod generators;
 mod gone_readers;
-mod habits;
 mod histories;
 mod interrupted;
-mod keeping;
 mod lagging;
 mod markers;
+mod min_age_and_holds;
 mod moved;
 mod needless_blocks;
 mod new_losses;

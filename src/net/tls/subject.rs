@@ -96,7 +96,7 @@ mod tests {
         assert_eq!(name("CN=#020101,CN=Users"), None);
     }
 
-    /// Releases of the JDK differ in these. `tests/kafka/principals.rs` compares all else with the JDK itself.
+    /// Releases of the JDK differ in these. `tests/compatibility/principals.rs` compares all else with the JDK itself.
     #[test]
     fn legacy_encodings_are_decoded_and_invalid_text_stays_distinct() {
         for (encoded, expected) in [

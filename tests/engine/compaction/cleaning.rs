@@ -5,7 +5,7 @@ use tidemark_core::contract::IgnoredReader;
 use tidemark_protocol::client::Client;
 
 use super::{assert_has, by_hand, clean, compacted, segment, stored};
-use crate::doors::{create_topic, delete_topic};
+use crate::admin_requests::{create_topic, delete_topic};
 use crate::groups::in_time;
 use crate::members::{Member, assignment};
 use crate::scene::{DAY, Scene, T, eventually};

@@ -5,7 +5,7 @@ use tidemark_core::contract::{OnLoss, Outcome, TrimPolicy, WhenNone};
 use tidemark_engine::offline::AtRest;
 
 use super::{assert_has, by_hand, clean, compacted, segment, stored};
-use crate::doors::{POLICY_VIOLATION, set};
+use crate::admin_requests::{POLICY_VIOLATION, set};
 use crate::scene::{DAY, Desired, HOUR, MINUTE, Scene, T};
 
 const LAG: &str = "min.compaction.lag.ms";

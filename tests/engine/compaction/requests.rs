@@ -6,7 +6,7 @@ use tidemark_log::record::compression::{Codec, compress};
 use tidemark_protocol::client::{ClientRecord, encode_batch};
 
 use super::{assert_has, by_hand, compacted, record, segment, stored};
-use crate::doors::{POLICY_VIOLATION, create_topic, delete_records, set};
+use crate::admin_requests::{POLICY_VIOLATION, create_topic, delete_records, set};
 use crate::scene::{Scene, T, code};
 
 const INVALID_RECORD: i16 = 87;

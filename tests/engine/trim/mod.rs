@@ -12,7 +12,7 @@ use tidemark_core::contract::{DeleteTopic, DeletionPolicy, ObservedTrim, Outcome
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::Storage as _;
 
-use crate::doors::delete_records;
+use crate::admin_requests::delete_records;
 use crate::open_transaction::leave_in_the_middle;
 use crate::scene::{DAY, Desired, HOUR, MINUTE, Scene, T};
 

@@ -12,7 +12,7 @@ use tidemark_testkit::transactions::open_transaction;
 
 use super::reports::metric;
 use super::{after_pass, at_once, requiring, trimmed};
-use crate::doors::{delete_records, delete_topic};
+use crate::admin_requests::{delete_records, delete_topic};
 use crate::scene::{DAY, Desired, MINUTE, Scene, eventually};
 
 pub const LOST: &str = r#"tidemark_reader_lost_records_total{topic="t",reader="billing""#;

@@ -84,7 +84,7 @@ pub fn row(rule: Rule) -> (Scene, [Cell; 3]) {
             Scene { positions: behind, ..setting("retention.ms", json!(60 * HOUR)) },
             of_limits(Warns("loses its first record")),
         ),
-        Rule::SizeLimit => (calm, of_limits(ShownBy("tests/engine/keeping.rs"))),
+        Rule::SizeLimit => (calm, of_limits(ShownBy("tests/engine/min_age_and_holds.rs"))),
         Rule::Keyless => (setting("cleanup.policy", json!("compact,delete")), of_limits(Warns("without a key"))),
         Rule::Seconds => (
             Scene { older_than_ms: 604_800, ..setting("retention.ms", json!(604_800)) },
@@ -98,14 +98,14 @@ pub fn row(rule: Rule) -> (Scene, [Cell; 3]) {
             Scene { suffix: ".dlq", ..setting("retention.ms", json!(20 * DAY)) },
             [Warns("looks like state"), Warns("looks like state"), NotApplicable("every deletion is marked as one")],
         ),
-        Rule::RaiseKept => (calm, of_limits(ShownBy("tests/simulation/keeping.rs"))),
+        Rule::RaiseKept => (calm, of_limits(ShownBy("tests/simulation/min_age_and_holds.rs"))),
         Rule::Ignored => (
             Scene { positions: vec![("billing", 10), ("etl", 3)], readers: json!({"ignored": [{"group": "etl"}]}), ..calm },
             [Warns("ignored group etl"); 3],
         ),
         Rule::Skips => (
             calm,
-            [ShownBy("tests/cluster/apply/manifests.rs"), NotApplicable("it accepts no loss"), NotApplicable("it leaves nothing to skip")],
+            [ShownBy("tests/kafka_cluster/apply/manifests.rs"), NotApplicable("it accepts no loss"), NotApplicable("it leaves nothing to skip")],
         ),
         Rule::MinAgeWeakened => (
             Scene { former_min_age_ms: Some(3 * DAY), ..calm },

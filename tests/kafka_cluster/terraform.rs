@@ -95,7 +95,7 @@ async fn a_plan_is_checked_against_readers() {
         .replacing("localhost:9092", bootstrap)
         .replacing(
             "RECORDED",
-            peers::source("tests/cluster/terraform").to_str().unwrap(),
+            peers::source("tests/kafka_cluster/terraform").to_str().unwrap(),
         );
     recorded_plans(&shell);
     several_clusters(&shell);
@@ -126,7 +126,7 @@ fn write(shell: &Shell, file: &str, text: impl ToString) {
 }
 
 fn recorded(file: &str) -> Value {
-    let text = std::fs::read_to_string(peers::source("tests/cluster/terraform").join(file));
+    let text = std::fs::read_to_string(peers::source("tests/kafka_cluster/terraform").join(file));
     serde_json::from_str(&text.unwrap()).unwrap()
 }
 

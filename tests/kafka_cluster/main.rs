@@ -1,4 +1,4 @@
-//! The guard on an Apache Kafka cluster, against real brokers. Needs the peers: `tests/run cluster`.
+//! The guard on an Apache Kafka cluster, against real brokers. Needs the peers: `tests/run kafka_cluster`.
 #![allow(
     clippy::disallowed_methods,
     reason = "it plays the other clients of a cluster"

@@ -64,7 +64,7 @@ fn start_table(site: &Site, shell: &Shell, name: &str) -> ProcessGuard {
     let jars = ["kafka", "kafka-streams"].map(|peer| format!("{}/*", peers::folder(peer).display()));
     jvm(name)
         .args(["-cp", &jars.join(":")])
-        .arg(peers::source("tests/cluster/topics/Table.java"))
+        .arg(peers::source("tests/kafka_cluster/topics/Table.java"))
         .args([site.bootstrap.as_str(), "shop.prices", name])
         .directory(shell.join(""))
         .spawn(&shell.join(""))

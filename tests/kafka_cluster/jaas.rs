@@ -120,7 +120,7 @@ fn an_entry_means_what_kafkas_parser_makes_of_it() {
     }
     let printed = jvm("JaasOptions")
         .args(["-cp", &format!("{}/*", peers::folder("kafka").display())])
-        .arg(peers::source("tests/cluster/JaasOptions.java"))
+        .arg(peers::source("tests/kafka_cluster/JaasOptions.java"))
         .arg(home.path())
         .arg(VARIANTS.to_string())
         .run();

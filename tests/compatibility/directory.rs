@@ -50,7 +50,7 @@ impl Client<'_> {
     fn run(&self, arguments: &[&str], input: &str) -> String {
         let python = peers::folder("python").join("bin/python");
         Start::new("client.py", python)
-            .arg(peers::source("tests/kafka/client.py"))
+            .arg(peers::source("tests/compatibility/client.py"))
             .arg(self.0)
             .args(arguments)
             .run_with(input.as_bytes())

@@ -50,7 +50,7 @@ async fn healthy_clients_raise_no_alarm_and_each_loss_is_reported_once() {
     let jars = ["kafka", "kafka-streams"].map(|peer| format!("{}/*", installed::folder(peer).display()));
     let applications = jvm("applications")
         .args(["-cp", &jars.join(":")])
-        .arg(installed::source("tests/cluster/trim/Healthy.java"))
+        .arg(installed::source("tests/kafka_cluster/trim/Healthy.java"))
         .arg(&bootstrap)
         .directory(home.path())
         .spawn(home.path());

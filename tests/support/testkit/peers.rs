@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{LazyLock, Mutex};
 
-pub const INSTALLER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/peers/install");
+pub const INSTALLER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../peers/install");
 
 /// The folder of a peer, as `tests/peers/install where NAME` prints it. Panics when it is not installed.
 #[track_caller]
@@ -39,7 +39,7 @@ pub fn executable(name: &str) -> PathBuf {
 /// The top of the source tree.
 pub fn checkout() -> &'static Path {
     let mut folders = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
-    folders.nth(2).expect("this crate is src/testkit")
+    folders.nth(3).expect("this crate is tests/support/testkit")
 }
 
 /// A file of the source tree.

@@ -48,7 +48,7 @@ fn a_subject_is_named_as_in_java_and_a_common_name_is_the_most_specific() {
             .directory(home.path())
             .run();
     }
-    let source = peers::source("tests/kafka/Subjects.java");
+    let source = peers::source("tests/compatibility/Subjects.java");
     let printed = jvm("subjects").arg(source).args(&files).run();
     assert_eq!(printed.lines().count(), SUBJECTS.len(), "{printed}");
     for (((_, common_name), file), line) in SUBJECTS.iter().zip(&files).zip(printed.lines()) {

@@ -3,7 +3,7 @@ use tidemark_core::contract::{DeleteTopic, DeletionPolicy, EventKind, OnLoss, Ou
 use tidemark_core::origin::Origin;
 use tidemark_core::storage::Storage as _;
 
-use crate::doors::{POLICY_VIOLATION, delete_records, delete_topic, set};
+use crate::admin_requests::{POLICY_VIOLATION, delete_records, delete_topic, set};
 use crate::scene::{DAY, Desired, HOUR, MINUTE, Scene, T, eventually};
 use crate::trim::reports::events;
 

@@ -17,7 +17,9 @@ fn lowering(topic: &str) -> String {
 async fn whoever_declares_a_rule_publishes_it_and_whoever_applies_its_resource_replaces_it() {
     let policy = ("create.topic.policy.class.name", "FixedSegmentSize");
     let mut kafka = Kafka::prepare(None, &[("log.initial.task.delay.ms", "86400000"), policy]);
-    kafka.add_plugin(&peers::source("tests/cluster/register/FixedSegmentSize.java"));
+    kafka.add_plugin(&peers::source(
+        "tests/kafka_cluster/register/FixedSegmentSize.java",
+    ));
     kafka.start_again();
     let topics = ["ledger", "plain", "observed", "paused", "checkout", "power"];
     let site = Site::with_topics(kafka.bootstrap(), &topics).await;

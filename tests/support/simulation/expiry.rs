@@ -1,4 +1,4 @@
-//! When the brokers let the offsets of a group expire. `tests/cluster/trim/expiry.rs` holds this against a real broker.
+//! When the brokers let the offsets of a group expire. `tests/kafka_cluster/trim/expiry.rs` holds this against a real broker.
 
 /// How the consumers of a group come by their partitions.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

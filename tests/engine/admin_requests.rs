@@ -1,4 +1,4 @@
-//! Every door passes the guard: admin requests of Kafka clients on a topic that a resource owns.
+//! Admin requests of Kafka clients pass the guard on a topic that a resource owns.
 use kafka_protocol::messages::alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};

@@ -1,5 +1,5 @@
 //! Apache Kafka 4.4.0 as the reference: what it does with the same records, settings and directories. Needs
-//! the peers: `tests/run kafka`.
+//! the peers: `tests/run compatibility`.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,

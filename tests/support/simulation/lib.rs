@@ -11,7 +11,7 @@
 //! | [`engine`] | histories on the real engine instead of the cluster |
 //! | [`search`] | many histories on all cores |
 //!
-//! Real brokers stay the judge of what Kafka does: `tests/cluster/trim/faults.rs` shows each fault there.
+//! Real brokers stay the judge of what Kafka does: `tests/kafka_cluster/trim/faults.rs` shows each fault there.
 #![allow(clippy::unwrap_used, reason = "what a test needs it takes, or fails")]
 #![allow(
     clippy::new_without_default,

@@ -9,7 +9,7 @@ use tidemark_engine::Platform;
 use tidemark_engine::upkeep::health::{AskFileSystem, file_system};
 use tidemark_log::fs::files::DiskFiles;
 
-use crate::doors::{POLICY_VIOLATION, delete_records, delete_topic};
+use crate::admin_requests::{POLICY_VIOLATION, delete_records, delete_topic};
 use crate::faulty_files::{Effect, Fault, FaultyFiles, Operation};
 use crate::scene::{DAY, Desired, Scene, T};
 use crate::support::wait::TIMEOUT;

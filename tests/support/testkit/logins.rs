@@ -99,7 +99,7 @@ impl LoginBroker {
             .map(|(key, value)| (key.as_str(), value.as_str()))
             .collect();
         let mut kafka = Kafka::prepare(None, &properties);
-        kafka.add_plugin(&peers::source("tests/cluster/TokenValidator.java"));
+        kafka.add_plugin(&peers::source("tests/kafka_cluster/TokenValidator.java"));
         kafka.start_again();
         Self {
             certificates,

@@ -53,7 +53,7 @@ async fn every_kind_of_reader_blocks_a_lowering_until_it_has_committed() {
     let jars = ["kafka", "kafka-streams"].map(|peer| format!("{}/*", peers::folder(peer).display()));
     let readers = jvm("readers")
         .args(["-cp", &jars.join(":")])
-        .arg(peers::source("tests/cluster/Readers.java"))
+        .arg(peers::source("tests/kafka_cluster/Readers.java"))
         .arg(kafka.bootstrap())
         .directory(home.path())
         .spawn(home.path());

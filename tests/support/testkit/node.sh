@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A whole Kubernetes node for src/testkit/node.rs, which runs this as the first process of namespaces of its own (processes, mounts,
+# A whole Kubernetes node for tests/support/testkit/node.rs, which runs this as the first process of namespaces of its own (processes, mounts,
 # network): whatever is started, mounted or added here ends with it. $1 is the folder for all files; the programs are on PATH.
 # Images to load are in $1/images.
 set -euo pipefail
