@@ -39,7 +39,7 @@ mod surveying;
 mod topics;
 mod withdraw;
 
-use tidemark_core::VERSION;
+use tidemark_core::build_info;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -58,7 +58,7 @@ The other commands then ask the Tidemark that runs on this machine:
 
 /// Blocks changes of Kafka topic retention that would delete unread records
 #[derive(Debug, Parser)]
-#[command(name = "tidemark", version = VERSION, after_help = EXAMPLES, propagate_version = true)]
+#[command(name = "tidemark", version = build_info::version(), after_help = EXAMPLES, propagate_version = true)]
 #[command(subcommand_required = true, arg_required_else_help = true)]
 pub struct Cli {
     #[command(flatten)]

@@ -4,6 +4,7 @@
 //! Everything but telemetry is pure. The engine, the operator and the command line read the same table of keys
 //! and the same parser, so that a value means one thing wherever it is written.
 pub mod access;
+pub mod build_info;
 pub mod capacity;
 pub mod contract;
 pub mod decision;
@@ -36,6 +37,3 @@ pub mod telemetry;
 pub mod trim;
 pub mod units;
 pub mod write_intent;
-
-/// The version that `--version` prints: the release and the commit it was built from.
-pub const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (", env!("TIDEMARK_COMMIT"), ")");

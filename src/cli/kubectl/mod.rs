@@ -13,7 +13,7 @@ use super::plan::PlanView;
 use super::readers::ReadersView;
 use super::status::StatusView;
 use super::topics::TopicsView;
-use super::{ExitStatus, VERSION, output};
+use super::{ExitStatus, output};
 use crate::flags::backend::announce;
 use crate::flags::kubernetes::{COMPLETER, ClusterFlags};
 use crate::flags::shared;
@@ -43,7 +43,7 @@ Examples:
 
 /// Blocks changes of Kafka topic retention that would delete unread records
 #[derive(Debug, Parser)]
-#[command(name = "kubectl tidemark", bin_name = "kubectl tidemark", version = VERSION, after_help = EXAMPLES)]
+#[command(name = "kubectl tidemark", bin_name = "kubectl tidemark", version = tidemark_core::build_info::version(), after_help = EXAMPLES)]
 #[command(subcommand_required = true, arg_required_else_help = true)]
 struct Plugin {
     #[command(subcommand)]

@@ -112,8 +112,8 @@ impl MetricConstructor<Histogram> for Seconds {
 /// appended.
 pub fn build() -> Info<Vec<(&'static str, &'static str)>> {
     Info::new(vec![
-        ("version", env!("CARGO_PKG_VERSION")),
-        ("revision", env!("TIDEMARK_COMMIT")),
+        ("version", crate::build_info::RELEASE),
+        ("revision", crate::build_info::commit()),
     ])
 }
 

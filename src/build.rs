@@ -22,7 +22,7 @@ fn watch(name: &str) {
 fn main() {
     let commit = git(&["rev-parse", "--short=12", "HEAD"]).unwrap_or_else(|| "unknown".to_owned());
     println!("cargo:rustc-env=TIDEMARK_COMMIT={commit}");
-    println!("cargo:rerun-if-changed=build.rs");
+    println!("cargo:rerun-if-changed=src/build.rs");
     watch("HEAD");
     // A development build need not be rebuilt for every commit; a release names the one it was built from.
     if std::env::var("PROFILE").is_ok_and(|profile| profile == "release")
