@@ -23,7 +23,7 @@ use std::time::{Duration, Instant};
 use kube::ResourceExt as _;
 use serde::Deserialize;
 use serde_json::json;
-use tidemark_operator::resource::topic::Topic;
+use tidemark_resource::topic::Topic;
 use tidemark_testkit as support;
 use tidemark_testkit::operator::fleet;
 use tidemark_testkit::operator::running;

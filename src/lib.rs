@@ -50,15 +50,11 @@
 //!
 //! The code is in the crates below `src/`, whose own paths may change with any release. Depend on this one.
 #[doc(inline)]
-pub use {
-    tidemark_core::contract,
-    tidemark_core::reason::Reason,
-    tidemark_core::storage::{Storage, StorageError},
-    tidemark_core::units::{InvalidUnit, parse_bytes, parse_duration_ms},
-    tidemark_operator::backend::engine::ControlClient,
-    tidemark_operator::resource::kafka_cluster::{KafkaCluster, KafkaClusterSpec},
-    tidemark_operator::resource::manifest::{
-        LocatedTopic, Manifests, ValidationError, read as read_manifests,
-    },
-    tidemark_operator::resource::topic::{ConfigValue, Topic, TopicSpec, TopicStatus},
-};
+pub use tidemark_core::contract;
+pub use tidemark_core::reason::Reason;
+pub use tidemark_core::storage::{Storage, StorageError};
+pub use tidemark_core::units::{InvalidUnit, parse_bytes, parse_duration_ms};
+pub use tidemark_operator::backend::engine::ControlClient;
+pub use tidemark_resource::kafka_cluster::{KafkaCluster, KafkaClusterSpec};
+pub use tidemark_resource::manifest::{LocatedTopic, Manifests, ValidationError, read as read_manifests};
+pub use tidemark_resource::topic::{ConfigValue, Topic, TopicSpec, TopicStatus};

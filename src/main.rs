@@ -3,6 +3,6 @@ use std::process::ExitCode;
 
 fn main() -> ExitCode {
     tidemark_core::build_info::set_commit(env!("TIDEMARK_COMMIT"));
-    tidemark_core::telemetry::failpoints::arm_from_environment();
+    tidemark_core::failpoints::arm_from_environment();
     tidemark_cli::main(std::env::args_os())
 }

@@ -1,6 +1,6 @@
 //! The error that a client gets, and which one each error of the log becomes: one exhaustive match per error
 //! type.
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_log::error::{AppendError, LogError};
 use tidemark_log::read::request::ReadError;
 use tidemark_protocol::error_code::ErrorCode;

@@ -10,7 +10,7 @@ use clap::{Args, CommandFactory};
 use clap_complete::engine::{ArgValueCandidates, CompletionCandidate};
 use clap_complete::env::Shells;
 use clap_complete::{CompleteEnv, Shell};
-use tidemark_operator::resource::topic::Topic;
+use tidemark_resource::topic::Topic;
 
 use super::output::show;
 use super::{Cli, ExitStatus};

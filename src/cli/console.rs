@@ -17,10 +17,10 @@ use tidemark_console::serve::{CommandWords, ConsoleContent, ConsoleExtras, serve
 use tidemark_console::statuses::{DirectoryStatuses, StatusSource};
 use tidemark_operator::backend::control_token::ControlToken;
 use tidemark_operator::read_api::ApiRoutes;
-use tidemark_operator::resource::target::Target;
 use tidemark_operator::source::SourceReport;
 use tidemark_operator::source::directory::status_files::StatusFiles;
 use tidemark_operator::source::directory::{Reporter, scan};
+use tidemark_resource::target::Target;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;

@@ -1,7 +1,7 @@
 //! `tidemark crd`: the CustomResourceDefinitions, as `crds/` holds it.
 use anyhow::Context;
 use clap::Args;
-use tidemark_operator::resource::crd;
+use tidemark_resource::crd;
 
 use super::ExitStatus;
 use super::output::show;

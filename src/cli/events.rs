@@ -7,7 +7,7 @@ use futures::{StreamExt as _, stream};
 use tidemark_core::contract::{EngineEvent, EventKind, EventList, TopicList};
 use tidemark_core::names::matches;
 use tidemark_core::storage::Storage as _;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_operator::backend::engine::ControlClient;
 
 use super::ExitStatus;

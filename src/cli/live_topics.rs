@@ -4,9 +4,9 @@ use tidemark_core::reason::Reason;
 use tidemark_core::storage::inspect::InspectStorage as _;
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::backend::engine_survey;
-use tidemark_operator::resource::conditions::{ConditionStatus, READY, RETENTION_APPLIED};
-use tidemark_operator::resource::topic::Topic;
 use tidemark_operator::status::storage_view;
+use tidemark_resource::conditions::{ConditionStatus, READY, RETENTION_APPLIED};
+use tidemark_resource::topic::Topic;
 
 /// Marks the conditions of these types as unknown.
 pub(crate) fn mark_unknown(topic: &mut Topic, kinds: &[&str], reason: Reason, why: &str) {

@@ -11,9 +11,9 @@ use kube::core::NamespaceResourceScope;
 use kube::{Client, Resource, ResourceExt as _};
 use serde_json::json;
 use tidemark_operator::api_error::{describe, is_forbidden};
-use tidemark_operator::resource::bounded::{Bounded, Readable};
-use tidemark_operator::resource::kafka_cluster::{GUARD_FINALIZER, KafkaCluster};
-use tidemark_operator::resource::topic::{FINALIZER, Topic};
+use tidemark_resource::bounded::{Bounded, Readable};
+use tidemark_resource::kafka_cluster::{GUARD_FINALIZER, KafkaCluster};
+use tidemark_resource::topic::{FINALIZER, Topic};
 
 use super::ExitStatus;
 use super::output::{note, show};

@@ -9,7 +9,7 @@ use tidemark_core::names::matches;
 use tidemark_core::retention::DEFAULT_OUTAGE_MS;
 use tidemark_core::survey::{Survey, SurveyQuery};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_kafka::survey::{SurveyDepth, SurveyError, SurveyRequest, Surveyor};
 use tidemark_kafka_client::KafkaClient;
 use tidemark_operator::backend::engine::ControlClient;

@@ -5,7 +5,7 @@ use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
 use tidemark_core::names::{self, REGISTER_TOPIC};
 use tidemark_core::telemetry::clock::SystemClock;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_kafka::manage::once::{ListedEntry, OnceManager, RegisterEdit};
 
 use crate::ExitStatus;

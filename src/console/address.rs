@@ -4,7 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use maud::{Markup, Render, html};
-use tidemark_core::telemetry::text::name;
+use tidemark_core::text::name;
 use tidemark_operator::backend::engine::segment;
 
 /// The most parameters that are read; links repeat them.

@@ -7,8 +7,8 @@ use tidemark_core::contract::{
 use tidemark_core::storage::StorageError;
 use tidemark_core::storage::inspect::{InspectStorage, StorageSurvey, TopicDeclaration};
 use tidemark_core::survey::{DirectorySurvey, SurveyQuery};
-use tidemark_operator::resource::conditions::ConditionStatus;
 use tidemark_operator::status::readiness;
+use tidemark_resource::conditions::ConditionStatus;
 
 use super::address::PageAddress;
 use super::pages::{self, Page, ROWS, error_pages};

@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemark_operator::resource::target::Target;
-use tidemark_operator::resource::topic::Topic;
 use tidemark_operator::source::directory::scan;
+use tidemark_resource::target::Target;
+use tidemark_resource::topic::Topic;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 

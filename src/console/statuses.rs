@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tidemark_operator::backend::engine::ControlClient;
-use tidemark_operator::resource::manifest::ManifestState;
-use tidemark_operator::resource::unready::UnreadyTopic;
 use tidemark_operator::source::SourceReport;
 use tidemark_operator::source::directory::status_files::StatusFiles;
 use tidemark_operator::source::kubernetes::ClusterSettings;
+use tidemark_resource::manifest::ManifestState;
+use tidemark_resource::unready::UnreadyTopic;
 use tokio::sync::OnceCell;
 
 use super::kept::PATIENCE;

@@ -6,8 +6,8 @@ use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::StorageKind;
 use tidemark_core::storage::inspect::{StorageSurvey, TopicDeclaration};
 use tidemark_core::survey::{CommandLines, TopicSurvey};
-use tidemark_core::telemetry::text::flag_with;
-use tidemark_operator::resource::unready::UnreadyTopic;
+use tidemark_core::text::flag_with;
+use tidemark_resource::unready::UnreadyTopic;
 
 use super::address::PageAddress;
 use super::manifests::FolderReading;
@@ -64,7 +64,7 @@ pub(crate) struct StorageView {
 
 /// Whether a topic is as something declares it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum TopicState {
+pub(crate) enum DeclarationState {
     /// Its Topic is deleted. The topic stays for a delay, or for this reason.
     PendingDeletion(Option<Reason>),
     ManifestGone,
@@ -101,45 +101,47 @@ impl StorageView {
         }
     }
 
-    pub fn state(&self, topic: &TopicSurvey) -> TopicState {
+    pub fn state(&self, topic: &TopicSurvey) -> DeclarationState {
         let (declared, folder) = (self.declaration(&topic.name), self.folder.as_deref());
         let owner = declared.and_then(|declared| declared.owner.as_ref());
         let has_manifest = folder.is_some_and(|folder| folder.topics.contains_key(&topic.name));
         let blocked_deletion = declared.and_then(|declared| declared.deletion);
         let of_status = self.unready(&topic.name).map(|one| one.reason);
         if blocked_deletion.is_some() || topic.deletion_due_ms.is_some() {
-            TopicState::PendingDeletion(blocked_deletion)
+            DeclarationState::PendingDeletion(blocked_deletion)
         } else if owner.is_some_and(|owner| self.statuses.removed.contains_key(&resource(owner))) {
-            TopicState::ManifestGone
+            DeclarationState::ManifestGone
         } else if let Some(reason) = of_status.or(declared.and_then(|declared| declared.not_ready)) {
-            TopicState::NotReady(reason)
+            DeclarationState::NotReady(reason)
         } else if !has_manifest && folder.is_some_and(|folder| folder.invalid.contains(&topic.name)) {
-            TopicState::InvalidManifest
+            DeclarationState::InvalidManifest
         } else if owner.is_some() && self.statuses.are_complete {
-            TopicState::Applied
+            DeclarationState::Applied
         } else if has_manifest
             || owner.is_some()
             || (declared.is_some() && self.precision == Precision::Bounds)
         {
-            TopicState::Declared
+            DeclarationState::Declared
         } else if topic.managed_by.is_some() {
-            TopicState::DeclaredElsewhere
+            DeclarationState::DeclaredElsewhere
         } else {
-            TopicState::Undeclared
+            DeclarationState::Undeclared
         }
     }
 
     /// Whether a valid manifest or a resource declares it.
     pub fn is_declared(&self, topic: &TopicSurvey) -> bool {
         match self.state(topic) {
-            TopicState::Applied
-            | TopicState::Declared
-            | TopicState::DeclaredElsewhere
-            | TopicState::ManifestGone => true,
-            TopicState::NotReady(_) => self
+            DeclarationState::Applied
+            | DeclarationState::Declared
+            | DeclarationState::DeclaredElsewhere
+            | DeclarationState::ManifestGone => true,
+            DeclarationState::NotReady(_) => self
                 .declaration(&topic.name)
                 .is_none_or(|declared| declared.owner.is_some()),
-            TopicState::PendingDeletion(_) | TopicState::InvalidManifest | TopicState::Undeclared => false,
+            DeclarationState::PendingDeletion(_)
+            | DeclarationState::InvalidManifest
+            | DeclarationState::Undeclared => false,
         }
     }
 

@@ -6,7 +6,7 @@ use tidemark_core::contract::{
 use tidemark_core::settings::SettingValues;
 use tidemark_core::survey::{ManagedBy, PositionSurvey, ReaderSurvey, TopicSurvey};
 use tidemark_operator::plan;
-use tidemark_operator::resource::topic::Topic;
+use tidemark_resource::topic::Topic;
 
 use super::address::PageAddress;
 use super::precision::Precision;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use tidemark_core::contract::{DesiredTopic, ObservedTopic, PartitionConfig};
 use tidemark_core::keys::{RETENTION_BYTES, RETENTION_MS};
 use tidemark_core::settings::SettingValues;
-use tidemark_core::telemetry::text::shell_word;
+use tidemark_core::text::shell_word;
 use tidemark_core::{keys, units};
 use tidemark_operator::preview;
 

@@ -5,8 +5,8 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::telemetry::text;
-use crate::telemetry::text::shortened;
+use crate::text;
+use crate::text::shortened;
 
 /// The most rules of a topic.
 pub const MOST_RULES: usize = 128;

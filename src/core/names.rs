@@ -1,5 +1,8 @@
-//! Kafka's rules for topic names (`org.apache.kafka.common.internals.Topic`).
+//! Kafka's rules for topic names (`org.apache.kafka.common.internals.Topic`), and the text of its ids.
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use thiserror::Error;
+use uuid::Uuid;
 
 /// The longest topic name, in bytes.
 pub const MAX_LENGTH: usize = 249;
@@ -16,6 +19,25 @@ pub(crate) const INTERNAL: &[&str] = &[
     "__share_group_state",
     "__cluster_metadata",
 ];
+
+/// A 128-bit id in Kafka's text form: 22 characters of URL-safe base64.
+pub fn format_id(id: Uuid) -> String {
+    URL_SAFE_NO_PAD.encode(id.as_bytes())
+}
+
+/// Reads an id in Kafka's text form.
+pub fn parse_id(text: &str) -> Result<Uuid, String> {
+    URL_SAFE_NO_PAD
+        .decode(text)
+        .ok()
+        .and_then(|bytes| Uuid::from_slice(&bytes).ok())
+        .ok_or_else(|| {
+            format!(
+                "{:?} is not an id of 22 characters",
+                String::from_iter(text.chars().take(40))
+            )
+        })
+}
 
 /// Why a name is no topic name.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]

@@ -148,7 +148,7 @@ fn parse(
         _ if unit.is_empty() => 1,
         Some((_, factor)) => *factor,
         None => {
-            let unit = crate::telemetry::text::shortened(unit);
+            let unit = crate::text::shortened(unit);
             return Err(InvalidUnit::UnknownUnit {
                 unit,
                 meant: meant(text),

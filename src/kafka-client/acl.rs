@@ -1,7 +1,7 @@
 //! The ACL that a request needs. Kafka only answers that one is missing, not which.
 use std::fmt;
 
-use tidemark_core::telemetry::text::escaped;
+use tidemark_core::text::escaped;
 
 /// An operation, by its name in `kafka-acls.sh`, on a resource.
 #[derive(Debug, Clone, Copy)]

@@ -1,5 +1,5 @@
 //! Addresses of brokers, as Kafka's tools and kcat take them.
-use tidemark_core::telemetry::text::shortened;
+use tidemark_core::text::shortened;
 
 /// The port of an address that has none, as in librdkafka.
 const DEFAULT_PORT: u16 = 9092;

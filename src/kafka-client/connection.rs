@@ -6,7 +6,7 @@ use std::{fmt, io};
 
 use kafka_protocol::messages::{ApiVersionsRequest, SaslAuthenticateRequest, SaslHandshakeRequest};
 use kafka_protocol::protocol::{Request, StrBytes};
-use tidemark_core::telemetry::text::escaped;
+use tidemark_core::text::escaped;
 use tidemark_net::tls::client::explain_failure;
 use tidemark_protocol::byte_reader::{ByteReader, MalformedRequest};
 use tidemark_protocol::client::{Client, ClientError};

@@ -2,7 +2,7 @@
 //!
 //! A call can wait long for its connection, and a process can stand still. A timeout around the call would also
 //! drop a response that is merely slow, so the deadline travels with the task and is checked at the socket.
-use tidemark_core::telemetry::defences::Defence;
+use tidemark_core::failpoints::defences::Defence;
 use tokio::time::Instant;
 
 use super::ClusterError;

@@ -6,7 +6,7 @@ use kafka_protocol::protocol::StrBytes;
 use thiserror::Error;
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::StorageError;
-use tidemark_core::telemetry::text::escaped;
+use tidemark_core::text::escaped;
 use tidemark_protocol::error_code;
 use tidemark_protocol::error_code::ErrorCode;
 

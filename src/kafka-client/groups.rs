@@ -7,7 +7,7 @@ use kafka_protocol::messages::{
     consumer_group_describe_response as consumer, describe_groups_response as classic,
     share_group_describe_response as share,
 };
-use tidemark_core::telemetry::text::escaped;
+use tidemark_core::text::escaped;
 use tidemark_protocol::error_code::ErrorCode;
 use tidemark_protocol::member_protocol::assigned_partitions;
 

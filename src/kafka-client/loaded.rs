@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidemark_core::telemetry::defences::Defence;
+use tidemark_core::failpoints::defences::Defence;
 use tidemark_protocol::error_code::ErrorCode;
 
 use super::commits::Consistency;

@@ -13,18 +13,18 @@ use tidemark_core::decision::{Action, Alteration, Facts, KeyLoss, decide};
 use tidemark_core::keys::effects::{LIMIT_KEYS, keeps_as_long, limits};
 use tidemark_core::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS, SEGMENT_BYTES};
 use tidemark_core::names;
+use tidemark_core::names::format_id;
 use tidemark_core::positions::forgotten_by_ignoring;
 use tidemark_core::probation::Probation;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::KeyRetentionChange;
 use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules::{self, CurrentTopic, Review, SpecFacts, StorageKind};
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_core::trim::check_min_age;
 use tidemark_kafka_client::{
     ChangeRequest, ClusterClient, ClusterError, OFFSETS_TOPIC, Setting, TopicMetadata,
 };
-use tidemark_log::fs::checkpoints::format_id;
 use tidemark_protocol::admin::{ConfigEdit, NewTopic};
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;

@@ -2,14 +2,14 @@
 use tidemark_core::contract::{EngineEvent, EventKind, Outcome, Verdict};
 use tidemark_core::reason::{Reason, Severity};
 use tidemark_core::storage::StorageError;
-use tidemark_core::telemetry::text::truncated;
+use tidemark_core::text::truncated;
+use tidemark_resource::conditions::{
+    CAPACITY_OK, MAX_AGE_OK, MAX_NOTE_BYTES, READY, RETENTION_APPLIED, TRIM_ACTIVE,
+};
+use tidemark_resource::status::{Condition, TopicStatus};
 
 use super::plan::ReconcilePlan;
 use super::status::Brief;
-use crate::resource::conditions::{
-    CAPACITY_OK, MAX_AGE_OK, MAX_NOTE_BYTES, READY, RETENTION_APPLIED, TRIM_ACTIVE,
-};
-use crate::resource::status::{Condition, TopicStatus};
 
 /// An event about a Topic.
 #[derive(Debug, Clone, PartialEq, Eq)]

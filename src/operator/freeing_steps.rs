@@ -5,10 +5,9 @@ use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::survey::{
     CommandLines, DeclaringTopic, ExpectedLoss, FreeingStep, LossyStep, NextStep, SharedStep, TopicOnDisk,
 };
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_core::units::{about_bytes, show_duration_ms};
-
-use crate::resource::accepted_loss::{ACCEPT_LOSS_ANNOTATION, AcceptedLoss};
+use tidemark_resource::accepted_loss::{ACCEPT_LOSS_ANNOTATION, AcceptedLoss};
 
 /// The readers of one topic whose losses are listed.
 const MAX_READERS: usize = 10;

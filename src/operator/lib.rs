@@ -19,7 +19,6 @@ pub mod preview;
 pub mod probes;
 pub mod read_api;
 pub mod reconcile;
-pub mod resource;
 pub mod source;
 pub mod status;
 pub mod strimzi;

@@ -14,9 +14,8 @@ use prometheus_client::registry::Registry;
 use tidemark_core::metrics;
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::metrics::{Fixed, Seconds};
-
-use crate::resource::conditions::{CAPACITY_OK, READY};
-use crate::resource::topic::Topic;
+use tidemark_resource::conditions::{CAPACITY_OK, READY};
+use tidemark_resource::topic::Topic;
 
 /// Label `result`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, EncodeLabelSet)]

@@ -5,14 +5,14 @@ use tidemark_core::decision::{TrimFacts, decide};
 use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::settings::SettingValues;
 use tidemark_core::spec_rules::{self, StorageKind};
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
+use tidemark_resource::accepted_loss::AcceptedLoss;
+use tidemark_resource::conditions::RETENTION_APPLIED;
+use tidemark_resource::status::StatusWeakenedMinAge;
+use tidemark_resource::stored_messages::BEFORE_NOTE;
+use tidemark_resource::topic::Topic;
 
 use crate::plan::{ReconcilePlan, is_pending};
-use crate::resource::accepted_loss::AcceptedLoss;
-use crate::resource::conditions::RETENTION_APPLIED;
-use crate::resource::status::StatusWeakenedMinAge;
-use crate::resource::stored_messages::BEFORE_NOTE;
-use crate::resource::topic::Topic;
 
 /// The notes as they follow the message; empty where there are none.
 pub(crate) fn appended(

@@ -14,10 +14,9 @@ use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules::{self, SpecRejection};
 use tidemark_core::storage::blocked_by_storage;
-
-use crate::resource::accepted_loss::AcceptedLoss;
-use crate::resource::desired::{self, Violations};
-use crate::resource::topic::{FINALIZER, Topic};
+use tidemark_resource::accepted_loss::AcceptedLoss;
+use tidemark_resource::desired::{self, Violations};
+use tidemark_resource::topic::{FINALIZER, Topic};
 
 /// The message of conditions under pause.
 pub const PAUSED_MESSAGE: &str =

@@ -7,11 +7,11 @@ use tidemark_core::contract::{
 use tidemark_core::deletion::describe_delay;
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::{Storage, StorageError};
+use tidemark_resource::accepted_loss::AcceptedLoss;
+use tidemark_resource::desired;
+use tidemark_resource::topic::Topic;
 
 use crate::plan::{PAUSED_MESSAGE, continues_repair};
-use crate::resource::accepted_loss::AcceptedLoss;
-use crate::resource::desired;
-use crate::resource::topic::Topic;
 
 /// A change of a Topic.
 #[derive(Debug, Clone, Copy)]

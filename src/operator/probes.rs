@@ -136,7 +136,7 @@ fn routes(readiness: Readiness, metrics: OperatorMetrics) -> Router {
         .route("/readyz", get(ready))
         .route("/metrics", get(scrape));
     #[cfg(any(debug_assertions, feature = "failpoints"))]
-    if tidemark_core::telemetry::failpoints::are_routes_enabled() {
+    if tidemark_core::failpoints::are_routes_enabled() {
         return router.route("/failpoints/{point}/{hits}", axum::routing::post(arm));
     }
     router
@@ -148,7 +148,7 @@ async fn arm(
     axum::extract::Path((point, hits)): axum::extract::Path<(String, u32)>,
     _: axum::body::Bytes,
 ) -> StatusCode {
-    if tidemark_core::telemetry::failpoints::arm(point, hits) {
+    if tidemark_core::failpoints::arm(point, hits) {
         StatusCode::NO_CONTENT
     } else {
         StatusCode::BAD_REQUEST

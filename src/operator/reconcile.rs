@@ -16,15 +16,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidemark_core::contract::Owner;
+use tidemark_core::failpoints::fail_point;
 use tidemark_core::storage::Backend;
 use tidemark_core::telemetry::clock::Clock;
-use tidemark_core::telemetry::failpoints::fail_point;
+use tidemark_resource::status::TopicStatus;
+use tidemark_resource::topic::Topic;
 
 use self::declaration::Declaration;
 pub use self::owners::{Existence, Owners, Removal};
 use crate::events::TopicEvent;
-use crate::resource::status::TopicStatus;
-use crate::resource::topic::Topic;
 
 /// Reconciles Topics with one storage.
 #[derive(Debug)]

@@ -18,22 +18,22 @@ use tidemark_core::reason::{Progress, Reason};
 use tidemark_core::settings::CleanupPolicy;
 use tidemark_core::spec_rules::{self, StorageKind};
 use tidemark_core::storage::StorageError;
-use tidemark_core::telemetry::text;
-pub(crate) use tidemark_core::telemetry::text::time;
+use tidemark_core::text;
+pub(crate) use tidemark_core::text::time;
 use tidemark_core::units;
+use tidemark_resource::conditions::{
+    self, ConditionStatus, EXPOSED, Finding, PAUSED, READY, RETENTION_APPLIED, STORAGE_HEALTHY,
+};
+use tidemark_resource::status::{
+    MAX_LISTED, StatusInForce, StatusPartitionValues, StatusPlan, StatusPlanPartition, StatusProbation,
+    StatusReaderAtRisk, StatusReaders, StatusWeakenedMinAge, TopicStatus,
+};
+use tidemark_resource::stored_messages;
+use tidemark_resource::topic::Topic;
 
 use self::capacity::{capacity, fits, number};
 use super::notes;
 use super::plan::{Observation, PAUSED_MESSAGE, ReconcilePlan, differences, is_in_force};
-use crate::resource::conditions::{
-    self, ConditionStatus, EXPOSED, Finding, PAUSED, READY, RETENTION_APPLIED, STORAGE_HEALTHY,
-};
-use crate::resource::status::{
-    MAX_LISTED, StatusInForce, StatusPartitionValues, StatusPlan, StatusPlanPartition, StatusProbation,
-    StatusReaderAtRisk, StatusReaders, StatusWeakenedMinAge, TopicStatus,
-};
-use crate::resource::stored_messages;
-use crate::resource::topic::Topic;
 
 /// What a status is computed from.
 #[derive(Debug)]

@@ -9,6 +9,7 @@
 #[cfg(all(target_os = "linux", not(feature = "portable")))]
 mod linux;
 #[cfg(any(test, not(target_os = "linux"), feature = "portable"))]
+#[cfg_attr(test, allow(dead_code, reason = "only what both forms do alike is tested"))]
 mod portable;
 
 #[cfg(all(target_os = "linux", not(feature = "portable")))]

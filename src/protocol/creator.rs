@@ -3,7 +3,7 @@ use std::fmt;
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 
 /// Who created a group or a topic. Each creator may take only a share of what is free, see
 /// `tidemark_net::connection_limit`.

@@ -10,10 +10,10 @@ use tidemark_core::contract::{
 };
 use tidemark_core::storage::Storage;
 use tidemark_core::telemetry::clock::Clock;
-use tidemark_operator::resource::desired::desired;
-use tidemark_operator::resource::status::TopicStatus;
-use tidemark_operator::resource::topic::Topic;
 use tidemark_operator::source::directory::{DirectorySettings, DirectorySource};
+use tidemark_resource::desired::desired;
+use tidemark_resource::status::TopicStatus;
+use tidemark_resource::topic::Topic;
 use tokio_util::sync::CancellationToken;
 
 use crate::scene::{DAY, HOUR, MINUTE, Scene, eventually};

@@ -4,10 +4,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, OnLoss, Outcome, PassReport, TrimPolicy};
+use tidemark_core::names::parse_id;
 use tidemark_core::storage::Storage as _;
 use tidemark_engine::config::EngineConfig;
 use tidemark_engine::offline::AtRest;
-use tidemark_log::fs::checkpoints::parse_id;
 use tidemark_log::store::Table;
 
 use crate::admin_requests::{POLICY_VIOLATION, delete_records, delete_topic, set};

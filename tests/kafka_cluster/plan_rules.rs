@@ -13,8 +13,8 @@ use tidemark_kafka::TopicRecords;
 use tidemark_kafka::manage::ClusterStorage;
 use tidemark_kafka_client::{ClusterClient as _, Connector, KafkaClient};
 use tidemark_operator::preview;
-use tidemark_operator::resource::desired::desired;
-use tidemark_operator::resource::topic::Topic;
+use tidemark_resource::desired::desired;
+use tidemark_resource::topic::Topic;
 use tokio::runtime::Runtime;
 
 use crate::commands::until_printed;

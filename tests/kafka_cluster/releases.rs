@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use tidemark_core::names::format_id;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_kafka::{TopicRecords, overrides};
 use tidemark_kafka_client::{ClusterClient as _, Connector, KafkaClient};
-use tidemark_log::fs::checkpoints::format_id;
 use tidemark_protocol::admin::{ConfigResource, NewTopic};
 use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::runtime::Runtime;

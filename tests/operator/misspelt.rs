@@ -1,6 +1,6 @@
 //! Keys of `config` that are not topic settings: refused when they are new, kept when they are stored.
 use serde_json::{Value, json};
-use tidemark_operator::resource::crd;
+use tidemark_resource::crd;
 
 use crate::running::{Operator, TIMEOUT, apply, delete, gone, kubectl, manifest, patch, ready, topic};
 use crate::stub::Stub;

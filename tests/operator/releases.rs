@@ -6,8 +6,8 @@ use k8s_openapi::jiff::Timestamp;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::{CreateTopicsRequest, FindCoordinatorRequest, TopicName};
 use serde_json::{Value, json};
+use tidemark_core::names::format_id;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
-use tidemark_log::fs::checkpoints::format_id;
 use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::running::{NAMESPACE, TIMEOUT, apply, condition, delete, gone, kubectl, pause, ready, topic};

@@ -91,7 +91,7 @@ fn columns_are_those_of_the_status_command(kube: &KubeApi) {
     for (format, wide) in [("", false), ("wide", true)] {
         let table = kubectl(kube, ["get", "topics", "orders", "--output", format]).run();
         let header = table.lines().next().expect("a header").to_owned();
-        let ours = tidemark_operator::resource::columns::printed().into_iter();
+        let ours = tidemark_resource::columns::printed().into_iter();
         let ours = ours.filter(|column| wide || !column.wide);
         let ours: Vec<String> = ours.map(|column| column.name.to_uppercase()).collect();
         let shown: Vec<&str> = header

@@ -2,7 +2,7 @@
 use serde_json::{Value, json};
 use tidemark_core::keys::{ConfigType, TOPIC_KEYS, Unit};
 use tidemark_core::keys::{allowed, spec_range};
-use tidemark_operator::resource::crd;
+use tidemark_resource::crd;
 
 use crate::running::{NAMESPACE, kubectl, manifest};
 use crate::support::kube::KubeApi;

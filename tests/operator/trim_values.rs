@@ -1,6 +1,6 @@
 //! Values of `spec.trim`, `spec.maxAge` and `transactionalIds`: the API server and a manifest file take and
 //! refuse the same. `schema.rs` sends these tables to the API servers.
-use tidemark_operator::resource::manifest::read;
+use tidemark_resource::manifest::read;
 
 use crate::running::{NAMESPACE, manifest};
 

@@ -11,7 +11,7 @@ use tidemark_core::reason::Reason;
 const NOT_A_REASON: [(&str, &str); 5] = [
     ("core/contract/verdict.rs", "Applied"),
     ("core/contract/verdict.rs", "Clamped"),
-    ("operator/resource/conditions.rs", "Paused"),
+    ("resource/conditions.rs", "Paused"),
     ("core/contract/problem.rs", "Conflict"),
     ("operator/api_server/writes.rs", "Conflict"),
 ];
@@ -20,7 +20,7 @@ const NOT_A_REASON: [(&str, &str); 5] = [
 const LONGEST_FILE: usize = 1_000;
 
 /// The crates whose top-level modules may use each other in a cycle.
-const MAY_HAVE_CYCLES: [&str; 2] = ["broker", "log"];
+const MAY_HAVE_CYCLES: [&str; 3] = ["broker", "log", "resource"];
 
 fn rust_files(directory: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();

@@ -17,10 +17,10 @@ use tidemark_engine::config::EngineConfig;
 use tidemark_kafka::TopicRecords;
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::reconcile::due_deletions::request_due;
-use tidemark_operator::resource::kafka_cluster::KafkaCluster;
-use tidemark_operator::resource::reader_rules::ReaderRules;
-use tidemark_operator::resource::topic::Topic;
 use tidemark_operator::source::directory::{DirectorySettings, DirectorySource};
+use tidemark_resource::kafka_cluster::KafkaCluster;
+use tidemark_resource::reader_rules::ReaderRules;
+use tidemark_resource::topic::Topic;
 use tokio::runtime::Runtime;
 use tokio_util::sync::CancellationToken;
 

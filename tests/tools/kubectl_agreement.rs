@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use tidemark_operator::resource::manifest::{self, Manifests};
 use tidemark_operator::source::directory::scan;
+use tidemark_resource::manifest::{self, Manifests};
 
 use crate::support::peers;
 use crate::support::process::Start;

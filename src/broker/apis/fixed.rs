@@ -1,4 +1,4 @@
-//! The APIs whose answer never changes, because there is one broker, without authentication and quotas.
+//! The APIs whose answer never changes, because there is one broker, which stores no quotas and no credentials.
 use std::sync::Arc;
 
 use kafka_protocol::messages::describe_user_scram_credentials_response::DescribeUserScramCredentialsResult;

@@ -8,7 +8,7 @@ use tidemark_core::newtypes::TopicRef;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::telemetry::logging::PeerLineLimit;
 use tidemark_core::telemetry::metrics::Metrics;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_net::principal::Principal;
 
 use super::rule_table::RuleTable;

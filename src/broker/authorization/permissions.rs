@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tidemark_core::access::Operation;
 use tidemark_core::newtypes::TopicRef;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_net::principal::Principal;
 use tidemark_protocol::error_code::ErrorCode;
 

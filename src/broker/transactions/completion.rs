@@ -2,7 +2,7 @@
 use std::sync::Arc;
 
 use futures::StreamExt;
-use tidemark_core::telemetry::failpoints::fail_point;
+use tidemark_core::failpoints::fail_point;
 use tidemark_log::partition::transactions::TransactionEnd;
 use tidemark_log::phase::Phase;
 use tidemark_log::record::records::EndTxnMarker;

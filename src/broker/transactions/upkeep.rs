@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tokio_util::sync::CancellationToken;
 
 use super::Transactions;

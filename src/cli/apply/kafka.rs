@@ -3,13 +3,13 @@ use std::sync::Arc;
 
 use anyhow::{anyhow, ensure};
 use tidemark_core::contract::ACCEPT_LOSS_ANNOTATION;
+use tidemark_core::names::format_id;
 use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::clock::SystemClock;
 use tidemark_kafka::manage::once::{ChangeEnd, OnceManager, RetriedRollbacks, TrimEnd};
 use tidemark_kafka::{Successor, assumptions};
 use tidemark_kafka_client::KafkaClient;
-use tidemark_log::fs::checkpoints::format_id;
-use tidemark_operator::resource::target::Target;
+use tidemark_resource::target::Target;
 use tokio_util::sync::CancellationToken;
 
 use super::managed::refuse_if_managed;

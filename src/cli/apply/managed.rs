@@ -6,7 +6,7 @@ use tidemark_core::reason::Reason;
 use tidemark_core::survey::{DeclaringTopic, NextStep, ResourceKind};
 use tidemark_core::units::show_duration_ms;
 use tidemark_kafka::register::TopicEntry;
-use tidemark_operator::resource::topic::PAUSED_ANNOTATION;
+use tidemark_resource::topic::PAUSED_ANNOTATION;
 
 use crate::plan::PlannedSettings;
 

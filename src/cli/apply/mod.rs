@@ -11,11 +11,11 @@ use clap::Args;
 use tidemark_core::contract::{Outcome, SettingChange, Verdict};
 use tidemark_core::keys::effects::{effect, keeps_as_long};
 use tidemark_core::reason::Reason;
-use tidemark_core::telemetry::text::plural;
+use tidemark_core::text::plural;
 use tidemark_kafka::manage::once::{ChangeEnd, OnceManager, OneChange, RetriedRollbacks, TrimEnd};
 use tidemark_kafka::register::SpentAcceptance;
 use tidemark_kafka_client::KafkaClient;
-use tidemark_operator::resource::target::Target;
+use tidemark_resource::target::Target;
 use tokio_util::sync::CancellationToken;
 
 use self::engine::EngineApplier;

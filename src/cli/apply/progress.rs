@@ -10,7 +10,7 @@ use futures::future::join_all;
 use tidemark_core::contract::Outcome;
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::millis;
-use tidemark_core::telemetry::text::plural;
+use tidemark_core::text::plural;
 use tidemark_core::units::about_duration_ms;
 use tidemark_kafka::manage::once::{ChangeEnd, TrimEnd};
 use tokio::signal::unix::{SignalKind, signal};

@@ -5,10 +5,10 @@ use std::io::Write as _;
 use anyhow::ensure;
 use tidemark_core::contract::Attention;
 use tidemark_core::reason::Reason;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_core::units::{about_bytes, about_duration_ms, rounded_up, scaled};
 use tidemark_kafka::manage::once::{ChangeEnd, TrimEnd};
-use tidemark_operator::resource::target::Target;
+use tidemark_resource::target::Target;
 
 use super::Candidate;
 use crate::flags::repeated::{DEFAULT, RepeatedFlags, assignments};

@@ -11,8 +11,8 @@ use tidemark_kafka::register::RegisterUse;
 use tidemark_kafka::{TopicRecord, TopicRecords};
 use tidemark_kafka_client::ClusterClient as _;
 use tidemark_operator::read_api;
-use tidemark_operator::resource::desired::policy_of;
-use tidemark_operator::resource::reader_rules::ReaderRules;
+use tidemark_resource::desired::policy_of;
+use tidemark_resource::reader_rules::ReaderRules;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 

@@ -10,8 +10,8 @@ use tidemark_console::sandbox::{Sandbox, TOPIC};
 use tidemark_console::serve::ConsoleContent;
 use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::reason::Reason;
-use tidemark_operator::resource::conditions::{RETENTION_APPLIED, TRIM_ACTIVE};
-use tidemark_operator::resource::status::TopicStatus;
+use tidemark_resource::conditions::{RETENTION_APPLIED, TRIM_ACTIVE};
+use tidemark_resource::status::TopicStatus;
 
 use self::stage::Stage;
 use super::ExitStatus;

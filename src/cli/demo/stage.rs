@@ -13,11 +13,11 @@ use tidemark_core::units::DAY_MS;
 use tidemark_engine::Engine;
 use tidemark_engine::config::EngineConfig;
 use tidemark_operator::backend::engine::ControlClient;
-use tidemark_operator::resource::conditions::READY;
-use tidemark_operator::resource::status::TopicStatus;
 use tidemark_operator::source::SourceReport;
 use tidemark_operator::source::directory::{DirectorySettings, DirectorySource};
 use tidemark_protocol::client::{Client, ClientRecord};
+use tidemark_resource::conditions::READY;
+use tidemark_resource::status::TopicStatus;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 

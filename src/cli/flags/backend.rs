@@ -4,7 +4,7 @@ use std::io::Write as _;
 
 use clap::Args;
 use tidemark_kafka_client::KafkaClient;
-use tidemark_operator::resource::target::Target;
+use tidemark_resource::target::Target;
 
 use super::given::GivenFlags;
 use super::kafka::KafkaConnection;

@@ -15,7 +15,7 @@ use tidemark_engine::state::data_directory::DataDirectoryError;
 use tidemark_log::open_log::Durability;
 use tidemark_log::record::compression::DEFAULT_CAP;
 use tidemark_net::secret::Secret;
-use tidemark_operator::resource::schema::MOST_PARTITIONS;
+use tidemark_resource::schema::MOST_PARTITIONS;
 
 use super::authentication_flags::AuthenticationFlags;
 use super::authorization_flags::AuthorizationFlags;

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, Id};
-use tidemark_core::telemetry::text::flag_with;
+use tidemark_core::text::flag_with;
 
 use crate::output;
 

@@ -6,11 +6,11 @@ use clap::Args;
 use kube::api::{Api, DynamicObject, ListParams};
 use kube::config::Kubeconfig;
 use kube::{Client, Config};
-use tidemark_core::telemetry::text::flag_with;
+use tidemark_core::text::flag_with;
 use tidemark_operator::backend::engine::ControlClient;
-use tidemark_operator::resource::bounded::Bounded;
-use tidemark_operator::resource::topic::Topic;
 use tidemark_operator::strimzi;
+use tidemark_resource::bounded::Bounded;
+use tidemark_resource::topic::Topic;
 
 use crate::kubernetes_client;
 use crate::live_topics::mark_unobserved_edit;

@@ -3,7 +3,7 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
 use tidemark_core::contract::{IgnoredReader, ReadersPolicy, WhenNone};
 use tidemark_core::names::matches;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_core::units;
 use tidemark_kafka::register::{Register, RegisterUse};
 

@@ -5,8 +5,8 @@ use clap::ArgMatches;
 use clap::parser::ValueSource;
 use tidemark_core::keys;
 use tidemark_core::settings::Overrides;
-use tidemark_core::telemetry::text::{self, flag_with};
-use tidemark_operator::resource::target::Target;
+use tidemark_core::text::{self, flag_with};
+use tidemark_resource::target::Target;
 
 use super::given::from_other_flags;
 use crate::flags::backend::without_user;

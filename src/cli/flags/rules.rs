@@ -5,12 +5,12 @@ use anyhow::{Context as _, anyhow};
 use clap::Args;
 use tidemark_console::manifests::ManifestFolder;
 use tidemark_core::contract::PolicyRules;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_kafka_client::ClusterClient;
 use tidemark_operator::backend::engine::ControlClient;
-use tidemark_operator::resource::reader_rules::ReaderRules;
-use tidemark_operator::resource::target::Target;
 use tidemark_operator::source::directory::scan;
+use tidemark_resource::reader_rules::ReaderRules;
+use tidemark_resource::target::Target;
 
 use crate::live_topics::topics_of_engine;
 use crate::output::{job_log, note, shown_path};

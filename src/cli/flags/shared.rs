@@ -101,7 +101,7 @@ impl EngineAddress {
 
     /// Names the Kafka cluster with this id, for which the control API at this address answers.
     pub(crate) fn cluster_behind(&self, id: &str) -> String {
-        let id = tidemark_core::telemetry::text::escaped(id);
+        let id = tidemark_core::text::escaped(id);
         format!("the Kafka cluster {id} behind {}", without_user(&self.control))
     }
 }

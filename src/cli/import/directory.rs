@@ -6,10 +6,10 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
-use tidemark_operator::resource::contents::{self, Meaning, ReadOptions};
-use tidemark_operator::resource::target::Target;
 use tidemark_operator::source::directory::scan;
 use tidemark_platform::rename_new;
+use tidemark_resource::manifest::contents::{self, Meaning, ReadOptions};
+use tidemark_resource::target::Target;
 
 use super::manifest::resource_name;
 use super::source::ExistingTopic;

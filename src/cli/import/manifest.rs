@@ -9,8 +9,8 @@ use tidemark_core::max_age::show_max_age;
 use tidemark_core::settings::Overrides;
 use tidemark_core::units;
 use tidemark_kafka::clamp_mark::is_clamp;
-use tidemark_operator::resource::target::Target;
-use tidemark_operator::resource::topic::{
+use tidemark_resource::target::Target;
+use tidemark_resource::topic::{
     ClusterRef, ConfigValue, IgnoredGroup, PartitionOverrides, ReaderDeclaration, Readers, Topic, TopicSpec,
     Trim,
 };

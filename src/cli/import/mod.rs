@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use anyhow::{bail, ensure};
 use clap::Args;
-use tidemark_core::telemetry::text;
-use tidemark_operator::resource::target::Target;
-use tidemark_operator::resource::topic::ClusterRef;
+use tidemark_core::text;
+use tidemark_resource::target::Target;
+use tidemark_resource::topic::ClusterRef;
 
 use crate::ExitStatus;
 use crate::complete::topic_names;

@@ -7,10 +7,10 @@ use kube::api::{Api, ListParams};
 use kube::{Client, ResourceExt as _};
 use tidemark_core::contract::{NotApplied, PendingChange};
 use tidemark_core::storage::Storage as _;
-use tidemark_core::telemetry::text::without_topic;
-use tidemark_operator::resource::bounded::Bounded;
-use tidemark_operator::resource::kafka_cluster::KafkaCluster;
-use tidemark_operator::resource::overdue_deletion::OverdueDeletion;
+use tidemark_core::text::without_topic;
+use tidemark_resource::bounded::Bounded;
+use tidemark_resource::kafka_cluster::KafkaCluster;
+use tidemark_resource::overdue_deletion::OverdueDeletion;
 
 use super::forward;
 use crate::flags::kubernetes::ClusterFlags;

@@ -3,10 +3,10 @@
 use kube::ResourceExt as _;
 use kube::api::{DynamicObject, ObjectMeta};
 use serde::Serialize;
-use tidemark_core::telemetry::text;
-use tidemark_operator::resource::hold::{HELD, Pause, VERDICT};
-use tidemark_operator::resource::kafka_topic::StrimziHandling;
+use tidemark_core::text;
 use tidemark_operator::strimzi::api;
+use tidemark_resource::strimzi::hold::{HELD, Pause, VERDICT};
+use tidemark_resource::strimzi::kafka_topic::StrimziHandling;
 
 use crate::flags::kubernetes::ClusterFlags;
 use crate::output::table::{fitted, headed};

@@ -3,7 +3,7 @@ use tidemark_core::contract::Verdict;
 use tidemark_core::storage::Storage as _;
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::backend::no_engine::NoEngine;
-use tidemark_operator::resource::reader_rules::TopicDefaults;
+use tidemark_resource::reader_rules::TopicDefaults;
 
 use super::storages::SelectedStorages;
 use crate::flags::rules::topics_behind;

@@ -6,7 +6,7 @@ use anyhow::{Context as _, bail};
 use k8s_openapi::api::core::v1::Pod;
 use kube::{Client, ResourceExt as _};
 use tidemark_core::storage::StorageError;
-use tidemark_core::telemetry::text::{flag_with, shell_word};
+use tidemark_core::text::{flag_with, shell_word};
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::read_api::clusters::{IndexedCluster, StorageIndex};
 

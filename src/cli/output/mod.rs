@@ -16,7 +16,7 @@ use std::path::Path;
 use anstyle::{AnsiColor, Style};
 use anyhow::Context;
 use rustix::termios;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 
 /// A good state.
 pub(crate) const GOOD: Style = AnsiColor::Green.on_default();

@@ -1,6 +1,6 @@
 //! Rows for people, aligned as `kubectl` aligns them.
-use tidemark_core::telemetry::short_names::ShortNames;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
+use tidemark_core::text::short_names::ShortNames;
 
 use super::width;
 

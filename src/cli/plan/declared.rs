@@ -3,8 +3,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 use tidemark_core::contract::{DesiredTopic, NotApplied, Owner};
-use tidemark_operator::resource::manifest::ValidationError;
-use tidemark_operator::resource::topic::Topic;
+use tidemark_resource::manifest::ValidationError;
+use tidemark_resource::topic::Topic;
 
 /// Stands for the name of a new topic that a plan of Terraform does not know yet.
 pub(crate) const UNKNOWN_NAME: &str = "(known after apply)";

@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 use tidemark_core::keys::effects::is_deciding;
 use tidemark_core::keys::{BrokerName, RETENTION_MS, TOPIC_KEYS, TopicKey};
 use tidemark_core::suggestions;
-use tidemark_core::telemetry::text::shortened;
+use tidemark_core::text::shortened;
 use tidemark_kafka::FALLBACK_RETENTION_MS;
-use tidemark_operator::resource::target::Target;
 use tidemark_protocol::admin::{ConfigSource, ConfigSynonym};
+use tidemark_resource::target::Target;
 
 /// Where an edit is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

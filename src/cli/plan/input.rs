@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use tidemark_core::contract::{Outcome, ReadersPolicy, SettingChange, Verdict, WhenNone};
 use tidemark_core::decision::PUBLISHED_RULES;
 use tidemark_core::reason::Reason;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_operator::backend::kafka::manifests::ManifestVersion;
 use tidemark_operator::preview;
 

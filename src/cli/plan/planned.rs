@@ -9,10 +9,10 @@ use tidemark_core::contract::{
 };
 use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::reason::Reason;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_core::units;
 use tidemark_core::units::scaled;
-use tidemark_operator::resource::kafka_topic::READERS_ANNOTATION;
+use tidemark_resource::strimzi::kafka_topic::READERS_ANNOTATION;
 
 use super::show::caveats;
 

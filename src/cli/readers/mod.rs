@@ -9,7 +9,7 @@ use clap::{Args, ValueEnum};
 use tidemark_core::contract::{ReaderKind, ReadersPolicy, list_readers, offsets_expire};
 use tidemark_core::names::matches;
 use tidemark_core::telemetry::clock::millis;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_kafka::survey::SurveyDepth;
 
 use super::ExitStatus;

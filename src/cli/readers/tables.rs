@@ -2,7 +2,7 @@
 use std::collections::BTreeMap;
 
 use tidemark_core::contract::{ReaderKind, Urgency};
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_core::units::{about_bytes, about_duration_ms, show_duration_ms};
 
 use super::ReaderRow;

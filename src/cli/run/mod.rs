@@ -11,14 +11,14 @@ use anyhow::{Context, anyhow};
 use clap::Args;
 use tidemark_console::serve::{CommandWords, ConsoleContent};
 use tidemark_core::contract::FollowedRules;
-use tidemark_core::telemetry::text::flag_with;
+use tidemark_core::text::flag_with;
 use tidemark_engine::{Engine, EngineError, Platform, Starting};
 use tidemark_operator::backend::control_token::ControlToken;
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::metrics::OperatorMetrics;
-use tidemark_operator::resource::target::Target;
 use tidemark_operator::source::directory::status_files::StatusFiles;
 use tidemark_operator::source::directory::{DirectorySettings, DirectorySource};
+use tidemark_resource::target::Target;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 

@@ -3,9 +3,9 @@ use std::collections::HashMap;
 use std::io::IsTerminal as _;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use tidemark_operator::resource::status::TopicStatus;
 use tidemark_operator::source::directory::Reporter;
 use tidemark_operator::source::{self, SourceReport};
+use tidemark_resource::status::TopicStatus;
 
 use super::screen;
 use crate::output::{self, show};

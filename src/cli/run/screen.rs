@@ -3,11 +3,11 @@ use std::fmt::Write;
 use std::net::SocketAddr;
 use std::path::Path;
 
-use tidemark_core::telemetry::text::{shell_word, without_topic};
-use tidemark_operator::resource::manifest;
-use tidemark_operator::resource::status::TopicStatus;
+use tidemark_core::text::{shell_word, without_topic};
 use tidemark_operator::source::SourceReport;
 use tidemark_operator::source::directory::scan;
+use tidemark_resource::manifest;
+use tidemark_resource::status::TopicStatus;
 
 use crate::output;
 use crate::output::{BAD, GOOD, PARTLY, painted};

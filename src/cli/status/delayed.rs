@@ -1,5 +1,5 @@
 //! The topics whose Topics are deleted, and which stay for their `deletionDelay`.
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_core::units::about_duration_ms;
 
 use crate::output;

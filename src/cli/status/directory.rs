@@ -6,15 +6,15 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use notify::{RecursiveMode, Watcher};
 use tidemark_core::reason::Reason;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_engine::state::data_directory;
 use tidemark_operator::backend::engine::ControlClient;
-use tidemark_operator::resource::conditions::{MAX_AGE_OK, READY, STORAGE_HEALTHY, TRIM_ACTIVE};
-use tidemark_operator::resource::manifest::{ManifestState, ValidationError};
-use tidemark_operator::resource::topic::Topic;
 use tidemark_operator::source::directory::status_files::{
     CONTROL, StatusFiles, VALIDATION_ERRORS, is_outdated, unreadable_record,
 };
+use tidemark_resource::conditions::{MAX_AGE_OK, READY, STORAGE_HEALTHY, TRIM_ACTIVE};
+use tidemark_resource::manifest::{ManifestState, ValidationError};
+use tidemark_resource::topic::Topic;
 
 use super::screen::{Screen, Shown, shown};
 use super::{StatusView, selects};

@@ -1,9 +1,9 @@
 //! The overdue deletions that an engine reports.
 use tidemark_core::contract::{NotApplied, ObservedTopic, OwnedTopic, PendingChange};
 use tidemark_core::reason::Reason;
-use tidemark_core::telemetry::text::without_topic;
+use tidemark_core::text::without_topic;
 use tidemark_operator::backend::engine::ControlClient;
-use tidemark_operator::resource::overdue_deletion::OverdueDeletion;
+use tidemark_resource::overdue_deletion::OverdueDeletion;
 
 /// The overdue deletions of an engine, each with its last verdict. An engine that does not answer is reported
 /// with the Topics.

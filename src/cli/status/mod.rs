@@ -9,9 +9,9 @@ use clap::{Args, ValueEnum};
 use kube::api::ObjectMeta;
 use tidemark_core::names::matches;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
-use tidemark_core::telemetry::text;
-use tidemark_operator::resource::overdue_deletion::OverdueDeletion;
-use tidemark_operator::resource::topic::Topic;
+use tidemark_core::text;
+use tidemark_resource::overdue_deletion::OverdueDeletion;
+use tidemark_resource::topic::Topic;
 
 use super::complete::resource_names;
 use super::{ExitStatus, live_topics, output};

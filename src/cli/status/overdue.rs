@@ -1,6 +1,6 @@
 //! The topics that are still there although the `deletionDelay` of their deleted Topics is over.
-use tidemark_core::telemetry::text;
-use tidemark_operator::resource::overdue_deletion::OverdueDeletion;
+use tidemark_core::text;
+use tidemark_resource::overdue_deletion::OverdueDeletion;
 
 use crate::output::table::{fitted, headed};
 use crate::output::{self, paragraph};

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::Context;
 use serde_json::json;
 use tidemark_core::units::about_bytes;
-use tidemark_operator::resource::columns;
-use tidemark_operator::resource::columns::Column;
-use tidemark_operator::resource::conditions::{MAX_AGE_OK, READY, STORAGE_HEALTHY, TRIM_ACTIVE};
-use tidemark_operator::resource::contents::key;
-use tidemark_operator::resource::status::{Condition, TopicStatus};
-use tidemark_operator::resource::topic::Topic;
+use tidemark_resource::columns;
+use tidemark_resource::columns::Column;
+use tidemark_resource::conditions::{MAX_AGE_OK, READY, STORAGE_HEALTHY, TRIM_ACTIVE};
+use tidemark_resource::manifest::contents::key;
+use tidemark_resource::status::{Condition, TopicStatus};
+use tidemark_resource::topic::Topic;
 
 use super::{StatusFormat, StatusView};
 use crate::output;

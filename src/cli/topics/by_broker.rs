@@ -5,7 +5,7 @@ use anyhow::bail;
 use serde_json::json;
 use tidemark_core::survey::{CommandLines, DirectorySurvey, Survey, TopicOnDisk};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock, millis};
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_core::units::about_bytes;
 use tidemark_kafka::survey::{SurveyDepth, SurveyRequest, Surveyor};
 use tidemark_operator::backend::engine_survey;

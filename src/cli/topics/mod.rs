@@ -9,7 +9,7 @@ use tidemark_core::survey::{
     CommandLines, DirectorySurvey, Survey, SurveyPage, SurveyProblem, SurveyQuery, TopicSurvey,
 };
 use tidemark_core::telemetry::clock::millis;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_kafka::survey::SurveyDepth;
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::backend::engine_survey;

@@ -1,6 +1,6 @@
 //! The end of `--by broker`: the commands that free space, and last those by which readers lose records.
 use tidemark_core::survey::{CommandLines, NextStep, TopicOnDisk};
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_operator::freeing_steps::{self, StepList};
 
 use crate::output::wrapped;

@@ -7,8 +7,8 @@ use tidemark_core::survey::{
     CommandLines, FindingKind, KeptBy, MIN_DIAGNOSED_BYTES, NoSafeValue, RetentionAdvice, ShownHeadroom,
     SurveyProblem, TopicFinding, TopicSurvey, TrimAdvice, render,
 };
-use tidemark_core::telemetry::short_names::ShortNames;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
+use tidemark_core::text::short_names::ShortNames;
 use tidemark_core::units::{about_bytes, about_duration_ms, show_duration_ms};
 
 use super::TopicsSort;

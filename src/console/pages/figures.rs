@@ -7,7 +7,7 @@ use tidemark_core::units;
 
 use super::widgets::{self, MOMENT, Tone, plural};
 use crate::precision::Precision;
-use crate::storage_view::TopicState;
+use crate::storage_view::DeclarationState;
 
 /// The settings of a pending change that are listed.
 const MAX_CHANGES: usize = 3;
@@ -16,17 +16,17 @@ pub(super) fn none() -> Markup {
     html! { span.quiet { "–" } }
 }
 
-pub(super) fn state(state: TopicState) -> Markup {
+pub(super) fn state(state: DeclarationState) -> Markup {
     html! {
         @match state {
-            TopicState::PendingDeletion(blocked) => { (Tone::Partly.mark("pending deletion")) @if let Some(reason) = blocked { small { (reason) } } },
-            TopicState::ManifestGone => (Tone::Partly.mark("manifest is gone")),
-            TopicState::NotReady(reason) => (Tone::of_unready(reason).mark(reason.as_str())),
-            TopicState::InvalidManifest => (Tone::Bad.mark("invalid manifest")),
-            TopicState::Applied => (Tone::Good.mark(Reason::Applied.as_str())),
-            TopicState::Declared => span.mark.plain { "declared" },
-            TopicState::DeclaredElsewhere => span.mark.plain { "declared elsewhere" },
-            TopicState::Undeclared => span.quiet { "not declared" },
+            DeclarationState::PendingDeletion(blocked) => { (Tone::Partly.mark("pending deletion")) @if let Some(reason) = blocked { small { (reason) } } },
+            DeclarationState::ManifestGone => (Tone::Partly.mark("manifest is gone")),
+            DeclarationState::NotReady(reason) => (Tone::of_unready(reason).mark(reason.as_str())),
+            DeclarationState::InvalidManifest => (Tone::Bad.mark("invalid manifest")),
+            DeclarationState::Applied => (Tone::Good.mark(Reason::Applied.as_str())),
+            DeclarationState::Declared => span.mark.plain { "declared" },
+            DeclarationState::DeclaredElsewhere => span.mark.plain { "declared elsewhere" },
+            DeclarationState::Undeclared => span.quiet { "not declared" },
         }
     }
 }

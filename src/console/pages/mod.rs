@@ -22,7 +22,7 @@ mod widgets;
 
 use axum::http::StatusCode;
 use maud::{DOCTYPE, Markup, html};
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_core::units;
 
 use super::address::PageAddress;

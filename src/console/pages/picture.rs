@@ -1,7 +1,7 @@
 //! A partition as a picture: its segments on an axis, its readers, and what a change would delete.
 use maud::{Markup, html};
 use tidemark_core::contract::ObservedSegment;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_core::{trim, units};
 
 use super::compaction;

@@ -6,13 +6,13 @@ use tidemark_core::keys;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::SettingValues;
 use tidemark_operator::preview;
-use tidemark_operator::resource::desired;
-use tidemark_operator::resource::topic::Topic;
 use tidemark_operator::status::readiness;
+use tidemark_resource::desired;
+use tidemark_resource::topic::Topic;
 
 use super::widgets::{self, MOMENT, Tone};
 use super::{Page, events, figures, max_age, partitions, picture, readers, topics, trim, verdict, what_if};
-use crate::storage_view::{StorageView, TopicState};
+use crate::storage_view::{DeclarationState, StorageView};
 use crate::topic_view::{TopicView, pending_changes};
 
 /// Settings that are shown also where they have their default.
@@ -69,8 +69,9 @@ fn heading(view: &TopicView) -> Markup {
     let topic = &view.topic;
     let state = view.surveyed().map(|surveyed| view.storage.state(surveyed));
     // Nothing is applied to such a topic.
-    let is_only_observed =
-        view.is_on_kafka() && topic.owner.is_none() && !matches!(state, Some(TopicState::PendingDeletion(_)));
+    let is_only_observed = view.is_on_kafka()
+        && topic.owner.is_none()
+        && !matches!(state, Some(DeclarationState::PendingDeletion(_)));
     html! {
         div #state {
             div.row { h1 { (widgets::name(&topic.name)) } @if let Some(state) = state { (figures::state(state)) } }

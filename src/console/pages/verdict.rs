@@ -4,7 +4,7 @@ use tidemark_core::contract::{Attention, OnLoss, Outcome, SafeLimit, Verdict, Wh
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::DEFAULT_OUTAGE_MS;
 use tidemark_core::survey::TopicSurvey;
-use tidemark_core::telemetry::text::shell_word;
+use tidemark_core::text::shell_word;
 use tidemark_core::units::{HOUR_MS, MINUTE_MS};
 use tidemark_core::{keys, units};
 

@@ -2,9 +2,9 @@
 use maud::{Markup, html};
 use tidemark_core::contract::ObservedTrim;
 use tidemark_core::reason::{Progress, Reason};
-use tidemark_core::telemetry::short_names::ShortNames;
-pub use tidemark_core::telemetry::text::plural;
-use tidemark_core::telemetry::text::{self, escaped, truncated, without_topic};
+pub use tidemark_core::text::plural;
+use tidemark_core::text::short_names::ShortNames;
+use tidemark_core::text::{self, escaped, truncated, without_topic};
 use tidemark_core::{keys, units};
 use tidemark_operator::backend::engine::segment;
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use anyhow::{Context as _, anyhow};
 use serde::Deserialize;
 use tidemark_core::telemetry::clock::Clock as _;
-use tidemark_core::telemetry::text::flag_with;
+use tidemark_core::text::flag_with;
 use tidemark_operator::backend::inspect::Storages;
 use tokio::sync::Mutex;
 use tokio_util::sync::CancellationToken;

@@ -14,9 +14,9 @@ use tidemark_core::units;
 use tidemark_engine::Engine;
 use tidemark_engine::config::EngineConfig;
 use tidemark_operator::backend::engine::ControlClient;
-use tidemark_operator::resource::{desired, manifest};
 use tidemark_protocol::client::{Client, ClientError, ClientRecord};
 use tidemark_protocol::error_code;
+use tidemark_resource::{desired, manifest};
 
 use super::clock::SandboxClock;
 use super::stories::{DAY_MS, SandboxAction};

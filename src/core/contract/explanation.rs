@@ -130,7 +130,7 @@ impl Verdict {
     }
 
     /// Another operator applies the change, so what only Tidemark could not do is a warning.
-    pub fn leave_to_others(&mut self, deletes_nothing: bool) {
+    pub fn allow_for_strimzi(&mut self, deletes_nothing: bool) {
         let is_unsupported = (self.verdict, self.reason) == (Outcome::Refused, Reason::Unsupported);
         if self.is_refused_for_part() || (is_unsupported && deletes_nothing) {
             self.warnings.insert(0, self.parts().finding);
@@ -233,7 +233,7 @@ impl Verdict {
     }
 
     /// Words it for somebody who has no `spec.readers.onLoss`, and other names for the other fields of a Topic.
-    pub fn word_for(&mut self, audience: Audience) {
+    pub fn rename_fields_for(&mut self, audience: Audience) {
         self.retain_next_steps(|kind| kind != RemedyKind::AllowLoss);
         let words = &mut self.explanation;
         let lists = [
@@ -525,7 +525,7 @@ mod tests {
             let left = |mut verdict: Verdict, deletes_nothing| {
                 verdict.not_applied = vec![crate::contract::NotApplied::new(part, "a part")];
                 verdict.refuse_part();
-                verdict.leave_to_others(deletes_nothing);
+                verdict.allow_for_strimzi(deletes_nothing);
                 verdict.verdict
             };
             assert_eq!(

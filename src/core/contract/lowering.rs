@@ -2,7 +2,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::SafeLimit;
-use crate::telemetry::text::plural;
+use crate::text::plural;
 use crate::units::{about_bytes, scaled, show_bytes, show_duration_ms};
 
 /// What the retention passes within the safety margin delete under a lower limit, on all partitions.

@@ -2,8 +2,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::verdict::ReaderKind;
-use crate::telemetry::short_names::ShortNames;
-use crate::telemetry::text;
+use crate::text;
+use crate::text::short_names::ShortNames;
 
 /// The most readers that a list names.
 pub(crate) const MAX_NAMED_READERS: usize = 20;

@@ -4,7 +4,7 @@ use super::reader_total::OpenTransaction;
 use super::sentences::sentences;
 use super::verdict::{ReaderKind, SafeLimit};
 use crate::keys::shown;
-use crate::telemetry::text;
+use crate::text;
 use crate::units::show_duration_ms;
 
 sentences! {

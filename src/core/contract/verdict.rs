@@ -16,7 +16,7 @@ use crate::keys::RETENTION_MS;
 use crate::origin::Origin;
 use crate::reason::Reason;
 use crate::settings::EffectiveValue;
-use crate::telemetry::text;
+use crate::text;
 use crate::units::{
     about_bytes, about_duration_ms, show_bytes, show_duration_ms, show_limit_change_ms, show_limit_ms,
 };

@@ -4,7 +4,7 @@ use super::reader_total::{ReaderTotal, list_readers, totals_in_words};
 use super::sentences::sentences;
 use super::verdict::ReaderKind;
 use crate::keys::RETENTION_BYTES;
-use crate::telemetry::text;
+use crate::text;
 use crate::units::{
     DAY_MS, about_bytes, about_duration_ms, scaled, show_bytes, show_duration_ms, show_limit_ms,
 };

@@ -6,7 +6,7 @@ use crate::keys::effects::LIMIT_KEYS;
 use crate::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS, SEGMENT_BYTES, SEGMENT_MS};
 use crate::retention::{Impact, Proposed, Rules};
 use crate::settings::CleanupPolicy;
-use crate::telemetry::text;
+use crate::text;
 use crate::units::{show_bytes, show_duration_ms, show_limit_change_ms};
 
 /// The most changes that a message names.

@@ -10,7 +10,7 @@ use std::sync::LazyLock;
 use thiserror::Error;
 
 use super::{suggestions, units};
-use crate::telemetry::text::shortened;
+use crate::text::shortened;
 
 pub(crate) mod choices;
 pub mod effects;

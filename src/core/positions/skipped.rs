@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::contract::{ReaderKind, ReaderTotal, ReadersPolicy, Remedy};
 use crate::retention::{AtRisk, PositionState, Reader, Reading};
-use crate::telemetry::text;
+use crate::text;
 use crate::units::{DAY_MS, show_duration_ms};
 
 /// A partition on which a group has gone on at the end of the log, after its offsets had expired or its next record

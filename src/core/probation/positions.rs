@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use super::Probation;
 use crate::contract::{ReaderKind, ReaderNeed};
+use crate::failpoints::defences::Defence;
 use crate::retention::{CountedPosition, CountedReader, Unknown};
-use crate::telemetry::defences::Defence;
 
 /// The mark on a partition of which a reader is not known to have read anything.
 const NO_MARK: i64 = -1;

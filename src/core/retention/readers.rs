@@ -10,7 +10,7 @@ use std::sync::Arc;
 use super::throwaway::{is_throwaway, is_uuid};
 use crate::contract::{ReaderKind, ReadersPolicy};
 use crate::names::matches;
-use crate::telemetry::text;
+use crate::text;
 
 /// The state of one reader's position on one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

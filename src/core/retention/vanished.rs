@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::CountedReader;
 use crate::contract::{ReaderKind, ReadersPolicy, Verdict, list_readers};
-use crate::telemetry::text;
+use crate::text;
 
 /// Why committed offsets are gone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

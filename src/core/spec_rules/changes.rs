@@ -6,7 +6,7 @@ use std::fmt;
 use super::CurrentTopic;
 use crate::contract::{DesiredTopic, ReadersPolicy, SettingChange, TopicPolicy};
 use crate::max_age::show_max_age;
-use crate::telemetry::text;
+use crate::text;
 use crate::units;
 
 /// The changes by their path below `spec`. `current` is `None` for a new topic.

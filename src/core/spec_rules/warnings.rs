@@ -9,8 +9,8 @@ use crate::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS, SEGMENT_BYTES};
 use crate::min_age::below_min_age_on;
 use crate::reason::Reason;
 use crate::settings::{CleanupPolicy, Overrides, SettingValues};
-use crate::telemetry::short_names::ShortNames;
-use crate::telemetry::text;
+use crate::text;
+use crate::text::short_names::ShortNames;
 use crate::units::{HOUR_MS, about_bytes, show_duration_ms, show_limit_ms};
 
 /// Readers that a sentence names.

@@ -9,7 +9,7 @@ use crate::keys::effects::is_deciding;
 use crate::keys::{self, RETENTION_MS};
 use crate::settings::Overrides;
 use crate::spec_rules::trim_conflict;
-use crate::telemetry::text;
+use crate::text;
 use crate::trim::{READ_FOR_ANNOTATION, TRIM_ANNOTATION};
 use crate::units::{parse_duration_ms, show_duration_ms};
 

@@ -14,7 +14,7 @@ use crate::contract::ReaderKind;
 use crate::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS};
 use crate::retention::{is_short_headroom, is_uuid, step_for_reader};
 use crate::state_topics::StateOwner;
-use crate::telemetry::text;
+use crate::text;
 use crate::units::{
     DAY_MS, HOUR_MS, MINUTE_MS, about_bytes, about_duration_ms, scaled, show_bytes, show_duration_ms,
     show_limit_ms,

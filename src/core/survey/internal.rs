@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use super::{FindingKind, NextStep, RetentionLimits, TopicFinding};
 use crate::keys::{RETENTION_BYTES, RETENTION_MS};
 use crate::names::REGISTER_TOPIC;
-use crate::telemetry::text::plural;
+use crate::text::plural;
 use crate::units::{show_bytes, show_duration_ms};
 
 /// Each topic with what it holds, and the settings that end its limits. Kafka creates the first two with `compact`. The

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{ReaderSurvey, RetentionLimits, Survey, TopicSurvey, UnknownCause};
 use crate::contract::ReaderKind;
 use crate::retention::is_lower;
-use crate::telemetry::text;
+use crate::text;
 use crate::units::{MINUTE_MS, about_duration_ms};
 
 /// Offsets that a reader lost on one partition.

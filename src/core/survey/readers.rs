@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::{OffsetSpan, PartitionSurvey, RetentionLimits, TombstoneHeadroom, least};
 use crate::contract::{ObservedReader, OpenTransaction, ReaderKind, ReaderOverview, ReaderPosition, Urgency};
 use crate::retention::{Activity, HeadroomLeft, is_lasting_reader, is_throwaway};
-use crate::telemetry::text;
+use crate::text;
 use crate::units::scaled;
 
 /// Why a figure of a reader on a partition is unknown.

@@ -3,7 +3,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{TopicSurvey, UnknownCause};
 use crate::contract::ReadersPolicy;
-use crate::telemetry::text;
+use crate::text;
 use crate::units::{HOUR_MS, MINUTE_MS, rounded_up};
 
 /// How long a value stays safe at least while a stopped reader's next record ages, ms.

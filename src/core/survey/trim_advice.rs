@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use super::findings::ABANDONED_AFTER_MS;
 use super::{ReaderSurvey, TopicSurvey};
 use crate::contract::ReaderKind;
-use crate::telemetry::text;
+use crate::text;
 use crate::units::{DAY_MS, HOUR_MS, show_duration_ms};
 
 /// The floors that are proposed, ms.

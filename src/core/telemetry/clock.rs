@@ -4,7 +4,7 @@
 use std::fmt::Debug;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use super::failpoints;
+use crate::failpoints;
 
 /// A source of wall and monotonic time.
 pub trait Clock: Debug + Send + Sync + 'static {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tracing_subscriber::EnvFilter;
 
-use super::text;
+use crate::text;
 
 /// A filter that cannot be read.
 #[derive(Debug, thiserror::Error)]

@@ -19,8 +19,9 @@ use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
 
+use super::flushes;
 use super::new_losses::NewLosses;
-use super::{flushes, text};
+use crate::text;
 
 /// The most series of one name that carry a topic, partition or reader.
 pub const MOST_SERIES: usize = 10_000;

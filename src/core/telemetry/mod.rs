@@ -1,8 +1,6 @@
 //! Clocks, metrics and logging.
 pub mod clock;
-pub mod defences;
 pub mod exposition;
-pub mod failpoints;
 pub mod flushes;
 pub mod logging;
 #[cfg(any(test, feature = "test-support"))]
@@ -11,5 +9,3 @@ pub mod metrics;
 pub mod new_losses;
 pub mod process;
 pub mod series;
-pub mod short_names;
-pub mod text;

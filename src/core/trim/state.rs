@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::contract::{KeptBytes, NotApplied, ObservedTrim, PartitionTrim, ReaderKind, TrimPolicy};
 use crate::reason::Reason;
 use crate::suggestions::meant;
-use crate::telemetry::text;
+use crate::text;
 use crate::units::show_duration_ms;
 
 /// Why nothing of a paused topic is trimmed.

@@ -18,7 +18,7 @@ use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::telemetry::metrics::Metrics;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_protocol::admin::{ConfigResource, NewTopic};
 use tidemark_protocol::creator::Creator;
 use tidemark_protocol::error_code::ErrorCode;

@@ -4,7 +4,7 @@ use axum::Router;
 use axum::extract::Path;
 use axum::http::StatusCode;
 use axum::routing::{post, put};
-use tidemark_core::telemetry::failpoints;
+use tidemark_core::failpoints;
 
 pub(super) fn routes<S: Clone + Send + Sync + 'static>() -> Router<S> {
     if !failpoints::are_routes_enabled() {

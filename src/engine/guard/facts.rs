@@ -7,9 +7,9 @@ use std::ops::Range;
 
 use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::decision::{self, Action, Alteration, Facts};
+use tidemark_core::names::format_id;
 use tidemark_core::retention::{Activities, CheckPeriod, ProjectedPartition, Reader, check_size_limit};
 use tidemark_core::state_topics::restores_table;
-use tidemark_log::fs::checkpoints::format_id;
 
 use super::checker::Proposal;
 use super::compaction::{CompactionCheck, CompactionFacts};

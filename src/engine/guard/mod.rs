@@ -49,9 +49,9 @@ use tidemark_core::contract::{
     ChangeHistory, DesiredTopic, EventKind, NotApplied, Outcome, PlanQuery, ReadersPolicy, Verdict,
 };
 use tidemark_core::decision::{UnknownFact, decide};
+use tidemark_core::failpoints::fail_point;
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::{self, Review};
-use tidemark_core::telemetry::failpoints::fail_point;
 use tidemark_core::telemetry::metrics::Metrics;
 use tidemark_log::store::{Batch, Table};
 use transition::{Change, ChangeFacts, PendingFacts, PendingUpdate, TopicChange, Transition, transition};

@@ -2,7 +2,7 @@
 use std::collections::VecDeque;
 
 use tidemark_core::contract::EventKind;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_net::principal::Principal;
 
 /// The most that an event names.

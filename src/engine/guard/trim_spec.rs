@@ -6,10 +6,10 @@ use tidemark_core::contract::{
 };
 use tidemark_core::decision::{TrimFacts, decide};
 use tidemark_core::max_age::{BlockedSettings, MIN_MAX_AGE_MS, MaxAgeCheck};
+use tidemark_core::names::format_id;
 use tidemark_core::retention::{PositionState, Reader, counted_readers};
 use tidemark_core::trim;
 use tidemark_core::units::show_duration_ms;
-use tidemark_log::fs::checkpoints::format_id;
 
 use crate::guard::Guard;
 use crate::guard::declare::target;

@@ -8,10 +8,10 @@ use tidemark_core::contract::{
     ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery, TopicFigures, TopicList, TopicOverviews,
     TopicQuery,
 };
+use tidemark_core::names::format_id;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::Rules;
 use tidemark_core::survey::{ReaderSurvey, SurveyPage, SurveyProblem, SurveyQuery, TopicSurvey};
-use tidemark_log::fs::checkpoints::format_id;
 use tidemark_log::phase::Phase;
 use tidemark_log::store::Store;
 

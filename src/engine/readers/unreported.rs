@@ -8,7 +8,7 @@ use tidemark_core::contract::{EventKind, ReaderKind};
 use tidemark_core::retention::{CountedPosition, CountedReader, Promises};
 use tidemark_core::survey::after_a_loss;
 use tidemark_core::telemetry::new_losses::{LossCause, NewLoss};
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_log::store::{Batch, Store, StoreError, Table};
 use uuid::Uuid;
 

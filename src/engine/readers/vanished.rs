@@ -14,7 +14,7 @@ use tidemark_core::contract::{EventKind, ReaderKind};
 use tidemark_core::positions::{KnownPosition, Sighting, is_followed, step};
 use tidemark_core::retention::{CountedPosition, LastPosition, Reader, Reading, VanishCause, VanishedGroup};
 use tidemark_core::telemetry::new_losses::{LossCause, NewLoss};
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_log::store::{Batch, Store, StoreError, Table};
 use uuid::Uuid;
 

@@ -17,7 +17,7 @@ use tidemark_core::survey::{Alerts, after_a_loss};
 use tidemark_core::telemetry::clock::millis;
 use tidemark_core::telemetry::metrics::{Metrics, TopicReader};
 use tidemark_core::telemetry::new_losses::{LossCause, NewLoss};
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 
 use crate::events::Events;
 use crate::readers::positions::lacks_commit;

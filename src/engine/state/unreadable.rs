@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 
 use tidemark_core::contract::{EventKind, Owner};
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_log::store::{Batch, Store, StoreError, Table};
 use uuid::Uuid;
 

@@ -6,9 +6,9 @@ use tidemark_core::access::AccessRule;
 use tidemark_core::contract::{
     Acceptances, DeletionPolicy, Owner, ReadersPolicy, TopicPolicy, TrimPolicy, Verdict,
 };
+use tidemark_core::names::format_id;
 use tidemark_core::probation::Probation;
 use tidemark_core::retention::Promise;
-use tidemark_log::fs::checkpoints::format_id;
 use tidemark_protocol::creator::Creator;
 use uuid::Uuid;
 

@@ -15,7 +15,7 @@ use tidemark_core::newtypes::TopicRef;
 use tidemark_core::retention::CountedReader;
 use tidemark_core::survey::{Backlog, UnknownCause};
 use tidemark_core::telemetry::clock::Clock;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_log::partition::PartitionLog;
 use tidemark_net::principal::Principal;
 use uuid::Uuid;

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thiserror::Error;
-use tidemark_core::telemetry::text::escaped;
+use tidemark_core::text::escaped;
 
 pub(super) use self::files::ConfigFiles;
 use self::placeholders::Providers;

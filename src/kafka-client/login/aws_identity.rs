@@ -18,7 +18,7 @@ use aws_credential_types::provider::ProvideCredentials as _;
 use aws_credential_types::provider::error::CredentialsError;
 use aws_smithy_types::error::ErrorMetadata;
 use futures::FutureExt as _;
-use tidemark_core::telemetry::text::shortened;
+use tidemark_core::text::shortened;
 use tidemark_net::secret::Secret;
 use tracing::instrument::WithSubscriber as _;
 use tracing::subscriber::NoSubscriber;

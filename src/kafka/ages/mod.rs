@@ -13,7 +13,7 @@ use tidemark_core::contract::{ObservedMaxAge, Verdict};
 use tidemark_core::max_age::{BlockedSettings, MaxAgeCheck, PartitionTimestamps};
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_kafka_client::{Answers, ClusterClient, ClusterError, OffsetAt, TopicPartition};
 use tidemark_protocol::error_code::ErrorCode;
 

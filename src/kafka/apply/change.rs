@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use futures::future::try_join_all;
 use tidemark_core::contract::OnLoss;
+use tidemark_core::failpoints::defences::Defence;
+use tidemark_core::failpoints::fail_point;
 use tidemark_core::keys::effects::is_deciding;
 use tidemark_core::keys::{CLEANUP_POLICY, RETENTION_MS};
 use tidemark_core::settings::{Overrides, SettingValues};
 use tidemark_core::telemetry::clock::Clock;
-use tidemark_core::telemetry::defences::Defence;
-use tidemark_core::telemetry::failpoints::fail_point;
 use tidemark_core::write_intent::{NotedLog, WriteIntent};
 use tidemark_kafka_client::{Batcher, ClusterClient, ClusterError};
 use tidemark_protocol::admin::ConfigEdit;

@@ -8,7 +8,7 @@ use tidemark_core::keys::{
 };
 use tidemark_core::retention::{KeyRetention, Rules, is_lower};
 use tidemark_core::settings::{CleanupPolicy, SettingValues};
-use tidemark_core::telemetry::text::shortened;
+use tidemark_core::text::shortened;
 
 /// What one broker deletes of a topic: defaults differ from broker to broker. A limit that it does not report is
 /// here as none, so that any value for it is a lowering.

@@ -12,15 +12,15 @@ use tidemark_core::decision::{
 };
 use tidemark_core::keys::effects::{KeyEffect, effect};
 use tidemark_core::keys::{RETENTION_BYTES, RETENTION_MS};
+use tidemark_core::names::format_id;
 use tidemark_core::newtypes::Millis;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{
     AtRisk, CountedPosition, Impact, KeyRetentionChange, PositionState, ProjectedPartition, Proposed, Reader,
     ReleaseConditions, Role, Rules, ShortStop, StoppedReaders, Unknown, check_readers, counted_readers,
 };
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_kafka_client::ClusterError;
-use tidemark_log::fs::checkpoints::format_id;
 use uuid::Uuid;
 
 use super::deciding::DecidingSettings;

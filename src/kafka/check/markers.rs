@@ -8,7 +8,7 @@ use tidemark_core::contract::{OnLoss, ReaderKind, Warning};
 use tidemark_core::decision::{Facts, UnknownFact};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{Activities, Activity, CountedReader, Membership, PositionState, Reading};
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_kafka_client::ClusterClient;
 
 use super::facts::{CheckedPartition, ObservedChange};

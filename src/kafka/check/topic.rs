@@ -5,10 +5,10 @@ use std::sync::Arc;
 use futures::{StreamExt, TryStreamExt};
 use tidemark_core::contract::{DeclaredReader, ReadersPolicy, WhenNone};
 use tidemark_core::decision::{Facts, Unchecked, for_forgotten_groups};
+use tidemark_core::failpoints::defences::Defence;
 use tidemark_core::min_age::{AgeLimits, MinAgeBreach};
 use tidemark_core::positions::SkippedOffsets;
 use tidemark_core::retention::{Activities, CountedReader, Reader, counted_readers, has_known_reader};
-use tidemark_core::telemetry::defences::Defence;
 use tidemark_kafka_client::{ClusterClient, ClusterError, TopicMetadata};
 
 use super::blockers::describe_readers;
@@ -25,7 +25,7 @@ use super::unread::RemoteLogReader;
 use crate::error::PlanError;
 use crate::observe::arrivals::Arrivals;
 use crate::observe::declared::locate;
-use crate::observe::memory::LogMemory;
+use crate::observe::memory::PollCache;
 use crate::observe::samples::LogSamples;
 
 /// Bytes that one check fetches for the proofs of a topic, and that all checks fetch for one partition.
@@ -232,7 +232,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         // The cleaner changes what was fetched.
         let compacted = observed.is_compacted();
         // Without an id, another topic of the same name could not be told from this one.
-        let memory = LogMemory::of(self.client).filter(|_| !self.metadata.id.is_nil());
+        let memory = PollCache::of(self.client).filter(|_| !self.metadata.id.is_nil());
         let epoch = self
             .metadata
             .partitions

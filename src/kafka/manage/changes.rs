@@ -8,7 +8,7 @@ use tidemark_core::reason::Reason;
 use tidemark_core::retention::KeyRetentionChange;
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_core::units::about_duration_ms;
 use tidemark_core::write_intent::WriteIntent;
 use tokio::time::Instant;
@@ -32,7 +32,7 @@ use crate::event_facts::{EventFacts, TopicEvent};
 use crate::memory::deleted_unread::{describe_losses, lost_by};
 use crate::topic::change::Phase;
 use crate::topic::record::TopicRecord;
-use crate::topic::state::TopicState;
+use crate::topic::state::ManagedTopic;
 use crate::trim::compacted::{TableEdit, is_empty};
 use crate::write::Sender;
 use crate::write::permit::Permit;
@@ -487,7 +487,7 @@ impl Changes<'_> {
     fn applied(&self, topic: &str, record: &mut TopicRecord, intent: &WriteIntent) {
         record.last_applied_ms = Some(self.cluster.now_ms());
         self.cluster.expect_overrides(topic, &intent.after);
-        self.cluster.states().update(topic, TopicState::outdate);
+        self.cluster.states().update(topic, ManagedTopic::outdate);
     }
 
     /// The verdict on a change that is not made, because the cluster is only observed.

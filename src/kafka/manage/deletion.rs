@@ -6,13 +6,13 @@ use tidemark_core::contract::{
 };
 use tidemark_core::decision::{UnknownFact, decide};
 use tidemark_core::deletion::{describe_delay, describe_pending};
+use tidemark_core::names::format_id;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::counted_readers;
 use tidemark_core::spec_rules::DeletionEffect;
 use tidemark_core::storage::StorageError;
 use tidemark_core::trim::record_of_deletion;
 use tidemark_kafka_client::TopicMetadata;
-use tidemark_log::fs::checkpoints::format_id;
 use tokio::time::Instant;
 
 use super::cluster::Cluster;

@@ -9,7 +9,7 @@ use tidemark_core::keys::{CLEANUP_POLICY, DELETE_RETENTION_MS, MIN_COMPACTION_LA
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::{Overrides, SettingValues};
 use tidemark_core::storage::StorageError;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_kafka_client::ClusterClient;
 use tidemark_protocol::admin::ConfigEdit;
 use tokio::time::Instant;

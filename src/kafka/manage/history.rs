@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use tidemark_core::contract::{EventKind, ObservedTrim, Outcome, Verdict};
 use tidemark_core::keys::RETENTION_MS;
+use tidemark_core::names::format_id;
 use tidemark_core::remembered::Remembered;
 use tidemark_core::settings::shared;
 use tidemark_core::survey::{ReaderLoss, Survey};
 use tidemark_kafka_client::ClusterClient as _;
-use tidemark_log::fs::checkpoints::format_id;
 use tokio::sync::OwnedMutexGuard;
 
 use super::cluster::{Cluster, UnsurveyedLosses};

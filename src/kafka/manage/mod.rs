@@ -8,13 +8,13 @@
 //! | job | in |
 //! |---|---|
 //! | the public face | `storage` |
-//! | the parts, and the calls of a reconciliation | `reconcile` |
+//! | the parts, and the calls of a reconciliation | `manager` |
 //! | what all jobs share: who declares a topic, which Topics are valid, the mode, events | `cluster`, `declarations`, `confirmations`, `mode`, `events` |
 //! | changes of settings, their queue, clamps, what stops them late | `changes`, `queue`, `clamp`, `blockers` |
 //! | the readers of a lowering in the days after it | `probation` |
 //! | deletion | `deletion` |
 //! | what others have changed | `drift` |
-//! | trim and `maxAge` | `trimming`, over `trimmer` and `age_watch` |
+//! | trim and `maxAge` | `trim` |
 //! | what the cluster forgets: groups, topics, arrivals | `history` |
 //! | its entries in the register, and the rules of paused Topics | `publisher`, `paused_rules` |
 //! | metrics and events of readers | `reader_events` |
@@ -23,7 +23,6 @@
 //! | the console and the read-only API | `inspect` |
 //! | one change or one trim, for `tidemark apply` | `once` |
 //! | questions that must leave no trace, for the webhook | `topic_copy` |
-mod age_watch;
 mod blockers;
 mod changes;
 mod clamp;
@@ -39,6 +38,7 @@ mod exporter;
 mod first_starts;
 mod history;
 mod inspect;
+mod manager;
 mod mode;
 mod observed;
 mod observer;
@@ -49,11 +49,9 @@ mod probation;
 mod publisher;
 mod queue;
 mod reader_events;
-mod reconcile;
 mod storage;
 mod topic_copy;
-mod trimmer;
-mod trimming;
+mod trim;
 
 use std::collections::BTreeSet;
 
@@ -69,7 +67,7 @@ use tidemark_protocol::error_code::ErrorCode;
 
 pub use self::declarations::{Declarations, WatchedTopic, WatchedTopics};
 pub use self::exporter::Exporter;
-use self::reconcile::Manager;
+use self::manager::Manager;
 pub use self::storage::ClusterStorage;
 pub use self::topic_copy::TopicCopy;
 use crate::ClusterState;

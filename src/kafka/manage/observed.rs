@@ -5,13 +5,13 @@ use tidemark_core::contract::{
     EffectiveConfig, EffectiveValue, Health, InForce, ObservedPartition, ObservedTopic, ReadersPolicy,
     ReadersSummary, SlowestReader, ValueSource, Volume,
 };
+use tidemark_core::names::format_id;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::counted_readers;
 use tidemark_core::settings::Overrides;
 use tidemark_kafka_client::{ClusterClient, ClusterError, Setting, TopicMetadata, TopicPartition};
-use tidemark_log::fs::checkpoints::format_id;
 
-use crate::observe::memory::LogMemory;
+use crate::observe::memory::PollCache;
 use crate::observe::positions;
 use crate::observe::settings::{describe_topic, overrides, source};
 use crate::observe::sizes::{PartitionSizes, Replicas};
@@ -153,7 +153,7 @@ pub(crate) fn surveyed_readers(
     let counted = counted_readers(state.readers(topic), policy);
     let logs = state.logs_of(topic);
     let mut surveyed = positions::topic(state, topic, policy);
-    if let Some(memory) = LogMemory::of(client) {
+    if let Some(memory) = PollCache::of(client) {
         let known = Arc::clone(&memory.next_records.lock());
         // Only the order of the ages matters.
         add_next_records(&mut surveyed, &known, i64::MAX);

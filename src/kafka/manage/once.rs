@@ -13,12 +13,12 @@ use futures::future::BoxFuture;
 use tidemark_core::contract::{
     DesiredTopic, EngineEvent, EventKind, ObservedTrim, Outcome, PartitionTrim, TopicPolicy, Verdict,
 };
+use tidemark_core::names::format_id;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::clock::Clock;
-use tidemark_core::telemetry::text;
-use tidemark_log::fs::checkpoints::format_id;
+use tidemark_core::text;
 use tidemark_protocol::admin::ConfigEdit;
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::sync::broadcast::Receiver;
@@ -29,7 +29,7 @@ pub use self::rules::{ListedEntry, RegisterEdit};
 use super::changes::{Changes, LoweringRun};
 use super::decide::DeclaredSettings;
 use super::queue::MAX_CONCURRENT_CHANGES;
-use super::trimmer::Trimmer;
+use super::trim::rounds::Trimmer;
 use super::{ClusterStorage, TrimTerms, WatchedTopic, describe_edited, known_topic};
 use crate::ages::TopicAgeSettings;
 pub use crate::write::retry::RetriedRollbacks;

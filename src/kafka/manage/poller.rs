@@ -15,7 +15,7 @@ use super::observed::surveyed_readers;
 use super::probation::Probations;
 use super::queue::MAX_CONCURRENT_CHANGES;
 use super::reader_events::ReaderEvents;
-use super::trimming::TrimController;
+use super::trim::controller::TrimController;
 use super::{clamp, deletion, drift, history, side_by_side};
 use crate::ClusterState;
 use crate::observe::snapshot::Snapshot;

@@ -11,7 +11,7 @@ use tidemark_core::keys::effects::limits;
 use tidemark_core::probation::{Probation, Unread};
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_core::units::MINUTE_MS;
 use tidemark_kafka_client::TopicPartition;
 use tokio::time::Instant;

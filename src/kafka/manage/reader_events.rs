@@ -11,15 +11,15 @@ use tidemark_core::survey::{
     reset_to_earliest,
 };
 use tidemark_core::telemetry::clock::millis;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_core::units::about_duration_ms;
 
-use super::age_watch::AgeWatch;
 use super::cluster::Cluster;
 use super::declarations::PolledTopics;
 use super::first_starts::FirstStarts;
 use super::history;
-use super::trimming::TrimController;
+use super::trim::ages::AgeWatch;
+use super::trim::controller::TrimController;
 use crate::event_facts::{EventFacts, TopicEvent};
 use crate::exporter::metrics::MAX_FETCHES;
 use crate::observe::snapshot::Snapshot;

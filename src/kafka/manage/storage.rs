@@ -25,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 use super::cluster::Cluster;
 use super::declarations::{Declarations, Undeclared};
 use super::events::ClusterEvents;
-use super::trimmer::Trimmer;
+use super::trim::rounds::Trimmer;
 use super::{Manager, history, inspect};
 use crate::exporter::metrics::ClusterMetrics;
 use crate::observe::snapshot::{POLL_INTERVAL, until_next_poll};

@@ -3,9 +3,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tidemark_core::contract::{ReaderKind, ReadersPolicy, TopicPolicy};
+use tidemark_core::names::format_id;
 use tidemark_core::positions::{Departure, SkippedOffsets, UncommittedReaders};
 use tidemark_core::retention::Reader;
-use tidemark_log::fs::checkpoints::format_id;
 
 use super::PolledTopic;
 use super::mirrors::GoneMirrors;

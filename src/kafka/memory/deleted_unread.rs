@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::retention::{CountedPosition, Impact, Reader, counted_readers};
-use tidemark_core::telemetry::text::shortened;
+use tidemark_core::text::shortened;
 use tidemark_core::write_intent::NotedLog;
 
 use super::markers::TrailingMarkers;

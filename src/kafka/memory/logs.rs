@@ -24,7 +24,7 @@ const STORES_UNTIL_EXPIRY: i64 = 4;
 const SPARE_STORES: i64 = 4;
 
 #[derive(Debug, Default)]
-pub(super) struct LogsMemory {
+pub(super) struct LogCheckpoint {
     /// It is shared with surveys and checks.
     pub markers: Arc<TrailingMarkers>,
     reported: ReportedLosses,
@@ -33,7 +33,7 @@ pub(super) struct LogsMemory {
     changes_from_ms: i64,
 }
 
-impl LogsMemory {
+impl LogCheckpoint {
     pub fn restored(stored: &SeenLogs) -> Self {
         Self {
             markers: Arc::new(TrailingMarkers::restored(stored)),

@@ -16,6 +16,7 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 use tidemark_core::contract::{EventKind, ReaderKind, ReadersPolicy, TopicPolicy};
+use tidemark_core::names::format_id;
 use tidemark_core::positions::{
     Departures, LostOffsets, SkippedOffsets, UncommittedReader, UncommittedReaders, outlasts_its_offsets,
     released_with_positions,
@@ -25,10 +26,9 @@ use tidemark_core::retention::{LastPosition, Membership, Reader, Reading, Vanish
 use tidemark_core::survey::{ReaderLoss, StoppedAt, Survey, TopicSurvey};
 use tidemark_core::units::{DAY_MS, MINUTE_MS};
 use tidemark_kafka_client::TopicMetadata;
-use tidemark_log::fs::checkpoints::format_id;
 
 use self::cached::CachedReaders;
-use self::logs::LogsMemory;
+use self::logs::LogCheckpoint;
 use self::losses::{describe_unread, loss, lost_log_ends, lost_with_topic};
 use self::markers::TrailingMarkers;
 use self::mirrors::GoneMirrors;
@@ -91,7 +91,7 @@ pub struct TopicMemory {
     /// The number of partitions at the last poll that had every log.
     partitions: usize,
     arrivals: Arrivals,
-    logs: LogsMemory,
+    logs: LogCheckpoint,
     pub(crate) purges: Option<Box<TopicPurges>>,
     restored: Restored,
     /// Whether it has taken in the gone groups of the register.
@@ -302,7 +302,7 @@ impl TopicMemory {
                 self.topic_id.clone_from(&seen.topic_id);
             }
             if self.topic_id == seen.topic_id {
-                self.logs = LogsMemory::restored(seen);
+                self.logs = LogCheckpoint::restored(seen);
             }
         }
         // Releases that store no logs have stored moving groups as stopped for up to an hour.

@@ -3,11 +3,11 @@ use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
 use tidemark_core::contract::ReadersPolicy;
+use tidemark_core::names::format_id;
 use tidemark_core::positions::{SkippedOffsets, UncommittedReaders};
 use tidemark_core::remembered::{GroupTimes, Remembered};
 use tidemark_core::retention::{CLOCK_TOLERANCE_MS, Reader};
 use tidemark_core::survey::ManagedBy;
-use tidemark_log::fs::checkpoints::format_id;
 
 use super::positions::LastPositions;
 use super::{DEFAULT_OFFSETS_RETENTION_MS, PolledTopic, TopicMemory};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use tidemark_core::retention::{Activities, Advancing, Membership};
 use tidemark_core::units::DAY_MS;
 
-use super::memory::LogMemory;
+use super::memory::PollCache;
 use super::state::{ClusterState, answered};
 
 /// A topic that has had no record for this long is not expected to get one, ms.
@@ -19,7 +19,7 @@ pub(crate) fn is_quiet_when_empty(end: i64, age_limit_ms: Option<i64>) -> bool {
 impl ClusterState {
     /// Compares the positions of this poll with the earlier ones in `memory`. A poll that may hide groups or show
     /// former commits adds nothing to those.
-    pub(super) fn find_advances(&mut self, memory: &LogMemory) {
+    pub(super) fn find_advances(&mut self, memory: &PollCache) {
         let is_complete = !self.groups.may_hide_groups();
         let advancing = answered(&self.topics).filter_map(|(topic, metadata)| {
             let readers = is_complete.then(|| self.shown_readers(topic));

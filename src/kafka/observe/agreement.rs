@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::future::join_all;
-use tidemark_core::telemetry::defences::Defence;
+use tidemark_core::failpoints::defences::Defence;
 use tidemark_kafka_client::{
     Answers, ClusterClient, ClusterDescription, ClusterError, Coordinators, OFFSETS_TOPIC, TopicMetadata,
 };

@@ -1,7 +1,7 @@
 //! What the guard has to assume of a cluster that is not Apache Kafka, or does not show all of it.
 use std::collections::BTreeMap;
 
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_kafka_client::{ClusterClient, ClusterError, OFFSETS_TOPIC, Setting};
 use tidemark_protocol::admin::ConfigResource;
 use tidemark_protocol::error_code::ErrorCode;

@@ -13,7 +13,7 @@ use uuid::Uuid;
 
 use super::fetch_limit::FetchLimit;
 use super::sizes::Replicas;
-use crate::observe::memory::LogMemory;
+use crate::observe::memory::PollCache;
 
 /// Bytes of one sample: a batch of Java's default `batch.size` fits.
 const SAMPLE_BYTES: i32 = 17 << 10;
@@ -78,7 +78,7 @@ pub(crate) async fn deleted_bytes(
     logs: Vec<SizedLog>,
 ) -> BTreeMap<TopicPartition, i64> {
     let unremembered = DeletedBytesMemory::default();
-    let memory = &LogMemory::of(limit.client)
+    let memory = &PollCache::of(limit.client)
         .map_or(&unremembered, |memory| &memory.deleted_bytes)
         .0;
     let now = Instant::now();

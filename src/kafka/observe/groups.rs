@@ -15,7 +15,7 @@ use tidemark_core::retention::{Advancing, Position, PositionState, Reader};
 use tidemark_core::sorted_map::SortedMap;
 use tidemark_core::state_topics::restores_table;
 use tidemark_core::survey::ReaderSurvey;
-use tidemark_core::telemetry::text::shortened;
+use tidemark_core::text::shortened;
 use tidemark_kafka_client::{
     Answers, ClusterClient, ClusterDescription, ClusterError, Commits, Coordinators, GroupListing, GroupType,
     NeededAcl, Positions, TopicMetadata, TopicPartition,
@@ -24,7 +24,7 @@ use tidemark_protocol::error_code::ErrorCode;
 
 use self::listing::{list_loaded, read_commits};
 use super::arrivals::Arrivals;
-use super::memory::LogMemory;
+use super::memory::PollCache;
 use super::state::LogOffsets;
 use super::truncation::EpochCommit;
 
@@ -256,14 +256,14 @@ impl ClusterGroups {
             incomplete,
             ..Self::default()
         };
-        if let Some(memory) = LogMemory::of(client) {
+        if let Some(memory) = PollCache::of(client) {
             observed.find_moving(memory);
         }
         observed
     }
 
     /// A list that may lack groups is only compared with what is remembered.
-    fn find_moving(&mut self, memory: &LogMemory) {
+    fn find_moving(&mut self, memory: &PollCache) {
         let (mut moves, now) = (memory.commit_moves.lock(), memory.uptime());
         let is_complete = self.incomplete.iter().all(ReadersIncomplete::is_denied);
         moves.retain(|topic| !is_complete || self.by_topic.contains_key(topic));

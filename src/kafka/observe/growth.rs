@@ -7,7 +7,7 @@ use std::time::Duration;
 use tidemark_kafka_client::{Answers, ClusterClient, OffsetAt, TopicMetadata, TopicPartition};
 use tokio::time::Instant;
 
-use crate::observe::memory::{GrowthSample, LogMemory, MIN_WINDOW, SAMPLE_INTERVAL};
+use crate::observe::memory::{GrowthSample, MIN_WINDOW, PollCache, SAMPLE_INTERVAL};
 use crate::observe::state::{ClusterState, log_offsets, partition_keys, remember};
 
 /// How far the clock of a producer may be ahead, ms.
@@ -83,8 +83,8 @@ impl Growth {
             true => SAMPLE_INTERVAL,
             false => SAMPLE_INTERVAL - UNTIL_VERIFIED,
         };
-        let own = LogMemory::default();
-        let memory = LogMemory::of(client).unwrap_or(&own);
+        let own = PollCache::default();
+        let memory = PollCache::of(client).unwrap_or(&own);
         let oldest_recent = || {
             let samples = memory.samples(topic, metadata.id).into_iter();
             // One from before a partition was added, or had a leader, gives it no rate.
@@ -93,7 +93,7 @@ impl Growth {
         };
         if oldest_recent().is_none() {
             let only = Answers::from([(Arc::clone(topic), Ok(metadata.clone()))]);
-            let topics = if LogMemory::of(client).is_some() {
+            let topics = if PollCache::of(client).is_some() {
                 &state.topics
             } else {
                 &only
@@ -169,8 +169,8 @@ pub(crate) async fn rates(
     topics: &[(&Arc<str>, &TopicMetadata)],
     now_ms: i64,
 ) -> BTreeMap<TopicPartition, f64> {
-    let own = LogMemory::default();
-    let memory = LogMemory::of(client).unwrap_or(&own);
+    let own = PollCache::default();
+    let memory = PollCache::of(client).unwrap_or(&own);
     let growth = |topic: &Arc<str>, metadata: &TopicMetadata| Growth(memory.samples(topic, metadata.id));
     let mut new = Answers::new();
     for (topic, metadata) in topics {
@@ -178,7 +178,7 @@ pub(crate) async fn rates(
             new.insert(Arc::clone(*topic), Ok(TopicMetadata::clone(metadata)));
         }
     }
-    if LogMemory::of(client).is_none() {
+    if PollCache::of(client).is_none() {
         remember(memory, &new, &state.logs);
     }
     let samples = new
@@ -218,7 +218,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_rate_is_the_highest_growth_of_the_last_ten_minutes() {
-        let memory = LogMemory::default();
+        let memory = PollCache::default();
         let topic = Arc::from("orders");
         let after = async |seconds, high_watermark| {
             tokio::time::advance(Duration::from_secs(seconds)).await;
@@ -272,7 +272,7 @@ mod tests {
                 for (after_ms, end) in polls {
                     tokio::time::advance(Duration::from_millis(*after_ms)).await;
                     let ends = vec![*end; metadata.partitions.len()];
-                    LogMemory::of(&client)
+                    PollCache::of(&client)
                         .unwrap()
                         .record(topic, metadata.id, ends.into());
                 }
@@ -289,7 +289,7 @@ mod tests {
     /// A record every 15 s, of which a poll sees one or none.
     #[tokio::test(start_paused = true)]
     async fn a_steady_producer_has_a_steady_rate_from_the_first_poll_on() {
-        let (memory, topic) = (LogMemory::default(), Arc::from("orders"));
+        let (memory, topic) = (PollCache::default(), Arc::from("orders"));
         for second in (1_000..2_000).step_by(2) {
             let end = |ago: i64| (second - ago) / 15;
             memory.record(&topic, Uuid::nil(), [end(0)].into());
@@ -303,7 +303,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_backfill_shows_within_two_seconds() {
-        let (memory, topic) = (LogMemory::default(), Arc::from("orders"));
+        let (memory, topic) = (PollCache::default(), Arc::from("orders"));
         memory.record(&topic, Uuid::nil(), [0].into());
         tokio::time::advance(MIN_WINDOW).await;
         let growth = Growth(memory.samples(&topic, Uuid::nil()));

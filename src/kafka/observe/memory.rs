@@ -27,7 +27,7 @@ pub(crate) const SAMPLE_INTERVAL: Duration = Duration::from_secs(60);
 
 /// What a client remembers of the logs of its cluster. Samples and fetches are kept for ten minutes.
 #[derive(Debug, Default)]
-pub struct LogMemory {
+pub struct PollCache {
     topics: Mutex<SampledTopics>,
     pub(crate) mirrors: MirrorMemory,
     pub(super) epoch_ends: EpochEnds,
@@ -77,7 +77,7 @@ impl GrowthSample {
     }
 }
 
-impl LogMemory {
+impl PollCache {
     /// The memory in the cache of `client`, if it has a cache.
     pub(crate) fn of(client: &impl ClusterClient) -> Option<&Self> {
         client.cache()?.get_or_default()
@@ -188,7 +188,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn samples_are_thinned_and_belong_to_one_topic() {
-        let (memory, topic) = (LogMemory::default(), Arc::from("orders"));
+        let (memory, topic) = (PollCache::default(), Arc::from("orders"));
         for second in 0..3_600 {
             memory.record(&topic, Uuid::nil(), [second].into());
             tokio::time::advance(Duration::from_secs(1)).await;

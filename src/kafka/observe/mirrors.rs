@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
 use tidemark_core::retention::{Position, PositionState, Reader, Role};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_kafka_client::{Answers, ClusterClient, ClusterError, TopicMetadata, TopicPartition};
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;
@@ -22,7 +22,7 @@ use self::progress::Progress;
 use self::syncs::{OffsetSyncs, SyncsOfTopic};
 use super::settings::offsets_retention_ms;
 use super::state::LogOffsets;
-use crate::observe::memory::LogMemory;
+use crate::observe::memory::PollCache;
 
 /// How long the list of all topics is used for each partition that it has. A poll of a few topics needs it only to
 /// find new mirrors, and on a large cluster it costs more than the rest.
@@ -141,7 +141,7 @@ impl ClusterMirrors {
         topics: &Answers<Arc<str>, TopicMetadata>,
     ) -> Self {
         let unremembered = MirrorMemory::default();
-        let memory = LogMemory::of(client).map_or(&unremembered, |memory| &memory.mirrors);
+        let memory = PollCache::of(client).map_or(&unremembered, |memory| &memory.mirrors);
         let mut known = memory.syncs.lock().await;
         known.retain(|topic, _| sync_topics.contains_key(topic));
         let mut found = Self::default();
@@ -215,7 +215,7 @@ impl ClusterMirrors {
                     } else {
                         continue;
                     }
-                    if let Some(memory) = LogMemory::of(client)
+                    if let Some(memory) = PollCache::of(client)
                         && let Some(known) = memory.mirrors.syncs.lock().await.get_mut(&mirror.sync_topic)
                     {
                         known.keep(&key, progress);

@@ -8,12 +8,12 @@ use std::sync::Arc;
 
 use tidemark_core::contract::{NotApplied, Outcome, Owner, ReadersPolicy, TrimPolicy, Verdict};
 use tidemark_core::decision::PUBLISHED_RULES;
+use tidemark_core::failpoints::defences::Defence;
 use tidemark_core::names::REGISTER_TOPIC;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{Reader, is_lasting_reader};
 use tidemark_core::survey::{ResourceKind, SurveyProblem, TopicSurvey};
-use tidemark_core::telemetry::defences::Defence;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_core::units::show_duration_ms;
 
 use super::state::ClusterState;

@@ -42,7 +42,7 @@ pub(super) async fn confirm_absent(
     match exists.or_else(|| missing.into_iter().find(has_come)) {
         Some(topic) => Err(ClusterError::unsettled(format!(
             "the brokers list no topic although {} exists, as they do while they start",
-            tidemark_core::telemetry::text::name(&topic)
+            tidemark_core::text::name(&topic)
         ))),
         None => Ok(()),
     }

@@ -20,7 +20,7 @@ use uuid::Uuid;
 use super::agreement::Reported;
 use super::declared::{DeclaredByTopic, locate};
 use super::groups::{ClusterGroups, CoordinatorsOrError, ReadersIncomplete, coordinators};
-use super::memory::LogMemory;
+use super::memory::PollCache;
 use super::mirrors::{ClusterMirrors, is_sync_topic};
 use super::published::Published;
 use super::settled_ids::SettledIds;
@@ -81,7 +81,7 @@ impl ClusterState {
         remembered: Option<&dyn GoneCommits>,
     ) -> Result<Self, ClusterError> {
         let cluster = client.describe_cluster().await?;
-        let memory = LogMemory::of(client);
+        let memory = PollCache::of(client);
         let known = memory.and_then(|memory| memory.mirrors.sync_topics());
         let mut before = read_started(client, &cluster, topics, known).await?;
         let of_this_poll = SettledIds::default();
@@ -455,7 +455,7 @@ async fn read_topics(
         (Polled::Named(_), Some(sync_topics)) => (Answers::new(), sync_topics),
         _ => {
             let all = client.metadata(None).await?;
-            if let Some(memory) = LogMemory::of(client) {
+            if let Some(memory) = PollCache::of(client) {
                 memory.mirrors.record_listed(&all);
             }
             (all, BTreeSet::new())
@@ -548,7 +548,7 @@ fn moved(
 
 /// Records high watermarks that were read just now, for the rate at which the logs grow.
 pub(crate) fn remember(
-    memory: &LogMemory,
+    memory: &PollCache,
     topics: &Answers<Arc<str>, TopicMetadata>,
     logs: &Answers<TopicPartition, LogOffsets>,
 ) {

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 
 use tidemark_kafka_client::{ClusterClient, ClusterError, OFFSETS_TOPIC};
 
-use super::memory::LogMemory;
+use super::memory::PollCache;
 use super::state::{ClusterState, is_unknown};
 
 /// Brokers create it for the first transactional producer.
@@ -21,7 +21,7 @@ pub(crate) async fn may_have_transactions(
     client: &impl ClusterClient,
     state: &ClusterState,
 ) -> Result<bool, ClusterError> {
-    let known = LogMemory::of(client).map(|memory| &memory.may_have_transactions);
+    let known = PollCache::of(client).map(|memory| &memory.may_have_transactions);
     if state.cluster.id.starts_with(REDPANDA_PREFIX)
         || known.is_some_and(|known| known.load(Ordering::Relaxed))
     {

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidemark_core::telemetry::defences::Defence;
+use tidemark_core::failpoints::defences::Defence;
 use tidemark_kafka_client::{Answers, ClusterClient, ClusterError, TopicMetadata, TopicPartition};
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;
@@ -15,7 +15,7 @@ use uuid::Uuid;
 use super::groups::ClusterGroups;
 use super::outdated_epochs::SeenCommit;
 use super::state::{LogOffsets, answered, is_unknown};
-use crate::observe::memory::LogMemory;
+use crate::observe::memory::PollCache;
 
 /// The most ends that are remembered; beyond that all are requested anew.
 const MAX_ENDS: usize = 100_000;
@@ -107,7 +107,7 @@ pub(super) async fn mark_truncated(
         ) else {
             continue;
         };
-        let outdated = LogMemory::of(client).map(|memory| &memory.outdated_epochs);
+        let outdated = PollCache::of(client).map(|memory| &memory.outdated_epochs);
         let made_in = outdated.and_then(|outdated| outdated.made_in(&commit, past.topic_id, began));
         past.epoch = made_in.unwrap_or(past.epoch);
         if past.epoch < past.current_epoch {
@@ -196,7 +196,7 @@ async fn read_ends(
     client: &impl ClusterClient,
     wanted: BTreeMap<TopicPartition, BTreeSet<PastEpoch>>,
 ) -> Answers<(TopicPartition, PastEpoch), Option<i64>> {
-    let known = LogMemory::of(client).map(|memory| &memory.epoch_ends.0);
+    let known = PollCache::of(client).map(|memory| &memory.epoch_ends.0);
     let mut ends = Answers::new();
     let mut rounds: Vec<BTreeMap<TopicPartition, PastEpoch>> = Vec::new();
     for (partition, epochs) in wanted {

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use tidemark_core::contract::{ReaderKind, WhenNone};
 use tidemark_core::decision::Facts;
+use tidemark_core::failpoints;
 use tidemark_core::retention::{Activity, counted_readers};
-use tidemark_core::telemetry::failpoints;
 use tidemark_kafka_client::ClusterClient;
 use tokio::time::Instant;
 

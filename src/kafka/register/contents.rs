@@ -4,7 +4,7 @@ use std::fmt;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_core::units::{MINUTE_MS, show_bytes};
 
 use super::RegisterWriter;

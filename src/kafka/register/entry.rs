@@ -11,7 +11,7 @@ use tidemark_core::probation::Probation;
 use tidemark_core::remembered::{CommitState, GroupTimes, Remembered};
 use tidemark_core::settings::Overrides;
 use tidemark_core::survey::{DeclaredSpec, ManagedBy};
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 
 use super::contents::{MAX_BYTES, shown};
 

@@ -1,11 +1,11 @@
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use tidemark_core::contract::{IgnoredReader, Outcome, Owner, ReadersPolicy, TrimPolicy, Verdict, WhenNone};
+use tidemark_core::names::format_id;
 use tidemark_core::reason::Reason;
 use tidemark_core::remembered::Remembered;
 use tidemark_core::settings::Overrides;
 use tidemark_core::units::{HOUR_MS, MINUTE_MS};
-use tidemark_log::fs::checkpoints::format_id;
 use tidemark_log::record::records::RecordWriter;
 use uuid::Uuid;
 

@@ -45,7 +45,7 @@ use crate::memory::markers::{MarkersByTopic, RememberedMarkers};
 use crate::observe::assumptions::{Assumption, assumptions};
 use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::growth;
-use crate::observe::memory::LogMemory;
+use crate::observe::memory::PollCache;
 use crate::observe::next_records::NextRecords;
 use crate::observe::positions::{self, find};
 use crate::observe::progress::SurveyProgress;
@@ -418,7 +418,7 @@ impl Surveyor {
             *last = Arc::new(known);
             Arc::clone(last)
         };
-        if let Some(memory) = LogMemory::of(client) {
+        if let Some(memory) = PollCache::of(client) {
             *memory.next_records.lock() = Arc::clone(&known);
         }
         let Some((TopicPartition { topic, partition }, error)) = known.failures.first_key_value() else {

@@ -27,7 +27,7 @@ use crate::trim::memory::TrimMemory;
 
 /// All that a manager keeps of one topic. Only `record` outlasts the process.
 #[derive(Debug, Default)]
-pub(crate) struct TopicState {
+pub(crate) struct ManagedTopic {
     pub record: Option<Arc<TopicRecord>>,
     /// Held while its settings or its record are changed, and while it is trimmed.
     turn: Weak<tokio::sync::Mutex<()>>,
@@ -57,7 +57,7 @@ pub(crate) struct ObservedSinceCreation {
     pub probation: Option<Box<ProbationWatch>>,
 }
 
-impl TopicState {
+impl ManagedTopic {
     /// A broker shows the topic with this id. A new one replaces what was observed of the former topic.
     pub(crate) fn follow_id(&mut self, id: Uuid) -> &mut ObservedSinceCreation {
         if self.observed.id.is_some_and(|former| former != id) {
@@ -141,7 +141,7 @@ impl TopicState {
 /// The topics of one cluster by name. Code that runs under its lock takes no other lock and emits no event.
 #[derive(Debug, Default)]
 pub(crate) struct TopicStates {
-    topics: Mutex<BTreeMap<Arc<str>, TopicState>>,
+    topics: Mutex<BTreeMap<Arc<str>, ManagedTopic>>,
     /// Where it is read, it completes every poll.
     register: OnceLock<Register>,
     /// Notified when what is published of a topic may have changed.
@@ -149,7 +149,7 @@ pub(crate) struct TopicStates {
 }
 
 impl TopicStates {
-    pub fn lock(&self) -> MutexGuard<'_, BTreeMap<Arc<str>, TopicState>> {
+    pub fn lock(&self) -> MutexGuard<'_, BTreeMap<Arc<str>, ManagedTopic>> {
         self.topics.lock()
     }
 
@@ -162,11 +162,11 @@ impl TopicStates {
         self.register.get()
     }
 
-    pub fn read<T>(&self, topic: &str, read: impl FnOnce(&TopicState) -> T) -> T {
-        read(self.lock().get(topic).unwrap_or(&TopicState::default()))
+    pub fn read<T>(&self, topic: &str, read: impl FnOnce(&ManagedTopic) -> T) -> T {
+        read(self.lock().get(topic).unwrap_or(&ManagedTopic::default()))
     }
 
-    pub fn update<T>(&self, topic: &str, update: impl FnOnce(&mut TopicState) -> T) -> T {
+    pub fn update<T>(&self, topic: &str, update: impl FnOnce(&mut ManagedTopic) -> T) -> T {
         let mut topics = self.lock();
         match topics.get_mut(topic) {
             Some(state) => update(state),
@@ -178,7 +178,7 @@ impl TopicStates {
     pub(crate) fn part<T>(
         &self,
         topic: &str,
-        part: impl FnOnce(&mut TopicState) -> Option<&mut T>,
+        part: impl FnOnce(&mut ManagedTopic) -> Option<&mut T>,
     ) -> Option<MappedMutexGuard<'_, T>> {
         MutexGuard::try_map(self.lock(), |topics| part(topics.get_mut(topic)?)).ok()
     }
@@ -207,7 +207,7 @@ impl TopicStates {
             let own = |topic: &str| {
                 states
                     .get(topic)
-                    .map(TopicState::own_knowledge)
+                    .map(ManagedTopic::own_knowledge)
                     .unwrap_or_default()
             };
             poll.add_published_beside(register, now_ms, own);
@@ -222,7 +222,7 @@ impl TopicStates {
     }
 
     /// Also drops the topics of which nothing is left.
-    pub(crate) fn update_all(&self, mut update: impl FnMut(&str, &mut TopicState)) {
+    pub(crate) fn update_all(&self, mut update: impl FnMut(&str, &mut ManagedTopic)) {
         self.lock().retain(|topic, state| {
             update(topic, state);
             !state.is_vacant()
@@ -260,7 +260,7 @@ mod tests {
 
     #[test]
     fn a_new_id_replaces_what_was_observed_but_forgets_no_reader() {
-        let (former, new, mut state) = (Uuid::nil(), Uuid::max(), TopicState::default());
+        let (former, new, mut state) = (Uuid::nil(), Uuid::max(), ManagedTopic::default());
         state.follow_id(former);
         (state.settings, state.readers) = (Some(Box::default()), Some(Box::default()));
         state.follow_id(former);

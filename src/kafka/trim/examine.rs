@@ -10,7 +10,7 @@ use crate::check::next_batches::next_batches;
 use crate::check::unread::NextBatch;
 use crate::observe::deleted_bytes::{SizedLog, deleted_bytes};
 use crate::observe::fetch_limit::FetchLimit;
-use crate::observe::memory::LogMemory;
+use crate::observe::memory::PollCache;
 use crate::observe::next_records::{NextRecord, UnreadFrom};
 use crate::observe::sizes::{PartitionSizes, Replicas};
 use crate::observe::state::{ClusterState, LogOffsets, answered, largest_ms, leader_changed};
@@ -188,7 +188,7 @@ fn has_read_all(client: &impl ClusterClient, key: &TopicPartition, facts: &Trimm
         offset: facts.position(),
         high_watermark: facts.high_watermark,
     };
-    let surveyed = LogMemory::of(client).and_then(|memory| memory.next_records.lock().get(&from));
+    let surveyed = PollCache::of(client).and_then(|memory| memory.next_records.lock().get(&from));
     facts.next == Some(NextBatch::Nothing) || matches!(surveyed, Some(NextRecord::NothingBelow(_)))
 }
 

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use tidemark_core::contract::{NotApplied, PartitionTrim, ReaderKind, ReadersPolicy, TrimPolicy};
 use tidemark_core::decision::{Facts, PartitionCut, TrimFacts, UnknownFact};
+use tidemark_core::failpoints::defences::Defence;
+use tidemark_core::names::format_id;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{CLOCK_TOLERANCE_MS, CountedReader, PositionState, Reader, counted_readers};
-use tidemark_core::telemetry::defences::Defence;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_core::trim::{self, PartitionFinding, ReaderFinding};
 use tidemark_kafka_client::ClusterError;
-use tidemark_log::fs::checkpoints::format_id;
 
 use super::decide::{TrimLimits, TrimStep};
 use super::examine::ExaminedPartition;

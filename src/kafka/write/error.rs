@@ -1,5 +1,5 @@
 //! Why a change of a cluster has failed.
-use tidemark_core::telemetry::text::shortened;
+use tidemark_core::text::shortened;
 use tidemark_kafka_client::ClusterError;
 
 use crate::error::PlanError;

@@ -18,9 +18,9 @@ use std::time::Duration;
 use futures::future::join_all;
 use parking_lot::Mutex;
 use tidemark_core::contract::NotApplied;
+use tidemark_core::failpoints::defences::Defence;
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::Clock;
-use tidemark_core::telemetry::defences::Defence;
 use tidemark_kafka_client::{
     Answers, Batcher, ClusterClient, ClusterDescription, ClusterError, NeededAcl, TopicMetadata,
     TopicPartition, has_passed, send_by,

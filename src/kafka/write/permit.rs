@@ -10,14 +10,14 @@ use std::time::Duration;
 
 use tidemark_core::contract::NotApplied;
 use tidemark_core::decision::{Action, Decision};
+use tidemark_core::failpoints::defences::Defence;
 use tidemark_core::keys::CLEANUP_POLICY;
 use tidemark_core::keys::effects::only_raises;
+use tidemark_core::names::format_id;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::{CleanupPolicy, Overrides};
-use tidemark_core::telemetry::defences::Defence;
 use tidemark_core::write_intent::WriteIntent;
 use tidemark_kafka_client::TopicMetadata;
-use tidemark_log::fs::checkpoints::format_id;
 use tidemark_protocol::admin::{ConfigEdit, NewTopic};
 use tokio::time::Instant;
 

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::stream::{FuturesUnordered, StreamExt};
+use tidemark_core::failpoints::defences::Defence;
 use tidemark_core::keys::effects::{is_deciding, keeps_as_long};
 use tidemark_core::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS};
-use tidemark_core::telemetry::defences::Defence;
 use tidemark_kafka_client::{ClusterClient, ClusterDescription, ClusterError, Setting};
 use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, ConfigResource, ConfigSource};
 use tokio::time::{Instant, timeout_at};

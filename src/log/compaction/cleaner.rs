@@ -6,10 +6,10 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tidemark_core::failpoints::fail_point;
 use tidemark_core::newtypes::Offset;
 use tidemark_core::settings::TopicSettings;
 use tidemark_core::telemetry::clock::Clock;
-use tidemark_core::telemetry::failpoints::fail_point;
 
 use super::cleaned_segment::{CleanedSegment, Replacement};
 use super::filter::{AbortedTxns, BatchFate, BatchFilter, FilterTally, KeptRecords, LastWritten};

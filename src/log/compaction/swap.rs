@@ -17,7 +17,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use tidemark_core::telemetry::failpoints::fail_point;
+use tidemark_core::failpoints::fail_point;
 
 use super::cleaned_segment::Replacement;
 use super::group::SegmentGroup;

@@ -1,7 +1,7 @@
 //! One flush of one log, and what follows from its failure.
 use parking_lot::MutexGuard;
+use tidemark_core::failpoints::fail_point;
 use tidemark_core::newtypes::{Millis, Offset};
-use tidemark_core::telemetry::failpoints::fail_point;
 
 use super::flush_state::{FlushPlan, FlushScope, FlushStep};
 use crate::error::LogError;

@@ -8,8 +8,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::str::FromStr;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use tidemark_core::names::{format_id, parse_id};
 use uuid::Uuid;
 
 use crate::error::LogError;
@@ -131,20 +130,6 @@ pub fn read_text(files: &dyn Files, path: &Path, limit: u64) -> Result<Option<St
     files::read_small(files, path, limit)?
         .map(|bytes| String::from_utf8(bytes).map_err(|_| LogError::malformed(path, "it is not UTF-8 text")))
         .transpose()
-}
-
-/// A 128-bit id in Kafka's text form: 22 characters of URL-safe base64.
-pub fn format_id(id: Uuid) -> String {
-    URL_SAFE_NO_PAD.encode(id.as_bytes())
-}
-
-/// Reads an id in Kafka's text form.
-pub fn parse_id(text: &str) -> Result<Uuid, String> {
-    URL_SAFE_NO_PAD
-        .decode(text)
-        .ok()
-        .and_then(|bytes| Uuid::from_slice(&bytes).ok())
-        .ok_or_else(|| format!("{:?} is not an id of 22 characters", shortened(text)))
 }
 
 /// Reads the topic id in a `partition.metadata`; `None` if the file is missing or (as after a crash in Kafka)

@@ -111,7 +111,7 @@ pub fn inspect(
         Err(error) => tolerated("leader epochs", error).map(|()| LeaderEpochs::default())?,
     };
     let topic_id = match checkpoints::read_topic_id(files, &directory.join(names::PARTITION_METADATA)) {
-        Ok(id) => id.map(checkpoints::format_id),
+        Ok(id) => id.map(tidemark_core::names::format_id),
         Err(error) => tolerated("topic id", error).map(|()| None)?,
     };
     let parent = real.parent().unwrap_or(Path::new("/"));

@@ -296,7 +296,7 @@ fn timestamp(ms: i64) -> String {
 
 /// Columns padded to their widest cell.
 fn table<const N: usize>(text: &mut String, rows: &[[String; N]]) {
-    for row in tidemark_core::telemetry::text::aligned(rows, 2) {
+    for row in tidemark_core::text::aligned(rows, 2) {
         line!(text, "    {row}");
     }
 }

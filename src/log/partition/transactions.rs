@@ -1,8 +1,8 @@
 //! The part of a log in transactions: admitting a producer's batches, and the markers that end them.
 use std::sync::Arc;
 
+use tidemark_core::failpoints::fail_point;
 use tidemark_core::settings::TimestampType;
-use tidemark_core::telemetry::failpoints::fail_point;
 
 use super::PartitionLog;
 use crate::append::DiskWait;

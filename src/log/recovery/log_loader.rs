@@ -22,9 +22,9 @@
 //! Segments of old brokers may hold offsets that are more than 31 bits above their base (KAFKA-6264), which
 //! no index entry can express. Kafka splits them; here they are read from end to end at every start and
 //! served as they are.
+use tidemark_core::failpoints::fail_point;
 use tidemark_core::newtypes::{Millis, Offset};
 use tidemark_core::retention::{Gaps, SegmentProfile};
-use tidemark_core::telemetry::failpoints::fail_point;
 
 use crate::arrival_rate::ArrivalRate;
 use crate::deleted_markers;

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 
 use redb::backends::InMemoryBackend;
 use redb::{Database, Durability, ReadableDatabase, ReadableTable, StorageBackend as _, TableDefinition};
-use tidemark_core::telemetry::failpoints::fail_point;
+use tidemark_core::failpoints::fail_point;
 use tidemark_core::telemetry::flushes;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::oneshot;

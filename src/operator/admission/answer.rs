@@ -8,10 +8,9 @@ use tidemark_core::contract::{
 use tidemark_core::decision::deciding_in_words;
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::StorageError;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_core::units::about_duration_ms;
-
-use crate::resource::desired::Violation;
+use tidemark_resource::desired::Violation;
 
 /// The most characters of a first warning that names a reader.
 const FIRST: usize = 120;

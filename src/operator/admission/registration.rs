@@ -16,6 +16,7 @@ use kube::api::{Api, Patch, PatchParams};
 use kube::core::{Expression, Selector};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+use tidemark_resource::MANAGER;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -23,7 +24,6 @@ use tokio_util::sync::CancellationToken;
 use super::certificate::{CertificateError, Issued, ShownCertificate};
 use crate::api_error;
 use crate::metrics::OperatorMetrics;
-use crate::resource::MANAGER;
 
 /// Name of the webhook within its configuration.
 const WEBHOOK: &str = "topics.tidemark.dev";

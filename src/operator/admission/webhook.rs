@@ -21,6 +21,12 @@ use tidemark_core::spec_rules::StorageKind;
 use tidemark_core::storage::{Storage, StorageError};
 use tidemark_net::accept::accept;
 use tidemark_net::http;
+use tidemark_resource::bounded::{Bounded, Readable};
+use tidemark_resource::cluster_manifest::CLUSTER_KIND;
+use tidemark_resource::desired;
+use tidemark_resource::kafka_cluster::KafkaCluster;
+use tidemark_resource::topic::Topic;
+use tidemark_resource::weakening::weakened;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio_rustls::TlsAcceptor;
@@ -33,12 +39,6 @@ use crate::cluster::{ClusterLookup, TopicBackend};
 use crate::metrics::OperatorMetrics;
 use crate::plan::has_finalizer;
 use crate::preview::ManifestChange;
-use crate::resource::bounded::{Bounded, Readable};
-use crate::resource::cluster_manifest::CLUSTER_KIND;
-use crate::resource::desired;
-use crate::resource::kafka_cluster::KafkaCluster;
-use crate::resource::topic::Topic;
-use crate::resource::weakening::weakened;
 use crate::{notes, preview};
 
 /// Connections at one time. An API server keeps some open and asks again over them.

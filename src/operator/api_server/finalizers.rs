@@ -7,10 +7,10 @@ use std::fmt::Debug;
 use kube::api::{Api, ObjectMeta, Patch, PatchParams};
 use kube::{Resource as _, ResourceExt as _};
 use serde_json::{Value, json};
+use tidemark_resource::bounded::{Bounded, Readable};
 
 use crate::metrics::OperatorMetrics;
 use crate::reconcile::Finalizer;
-use crate::resource::bounded::{Bounded, Readable};
 
 const LABEL: &str = "tidemark.dev/finalizer";
 const LABEL_PATH: &str = "/metadata/labels/tidemark.dev~1finalizer";

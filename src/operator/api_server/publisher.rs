@@ -7,12 +7,12 @@ use kube::runtime::events::{Event, EventType, Recorder, Reporter};
 use kube::{Client, Resource as _};
 use parking_lot::Mutex;
 use tidemark_core::contract::Owner;
+use tidemark_resource::MANAGER;
+use tidemark_resource::topic::{Topic, TopicSpec};
 
 use crate::api_error;
 use crate::events::TopicEvent;
 use crate::metrics::OperatorMetrics;
-use crate::resource::MANAGER;
-use crate::resource::topic::{Topic, TopicSpec};
 
 /// How long an event that is repeated is counted on the first one, as `kubectl` and the API server's own
 /// components do.

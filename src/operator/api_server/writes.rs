@@ -8,11 +8,11 @@ use kube::api::{Api, Patch, PatchParams};
 use kube::{Resource, ResourceExt as _};
 use serde::Serialize;
 use serde_json::{Value, json};
+use tidemark_resource::bounded::{Bounded, Readable};
+use tidemark_resource::topic::{Topic, TopicStatus};
+use tidemark_resource::{MANAGER, conditions, patch_params};
 
 use crate::metrics::OperatorMetrics;
-use crate::resource::bounded::{Bounded, Readable};
-use crate::resource::topic::{Topic, TopicStatus};
-use crate::resource::{MANAGER, conditions, patch_params};
 
 /// How often a status is sent to a resource that others keep changing.
 const MAX_ATTEMPTS: usize = 5;

@@ -12,16 +12,16 @@ use tidemark_core::storage::Backend as _;
 use tidemark_kafka::TopicRecord;
 use tidemark_kafka::manage::{ClusterStorage, TopicCopy};
 use tidemark_kafka_client::KafkaClient;
+use tidemark_resource::kafka_cluster::{KafkaCluster, KafkaClusterStatus};
+use tidemark_resource::overdue_deletion::OverdueDeletion;
+use tidemark_resource::owner;
+use tidemark_resource::reader_rules::TopicDefaults;
+use tidemark_resource::topic::Topic;
 use tokio::sync::{RwLock, watch};
 
 use super::{Shared, WatchedResources, WorkerRole, stored};
 use crate::plan::may_succeed;
 use crate::reconcile::Reconciler;
-use crate::resource::kafka_cluster::{KafkaCluster, KafkaClusterStatus};
-use crate::resource::overdue_deletion::OverdueDeletion;
-use crate::resource::owner;
-use crate::resource::reader_rules::TopicDefaults;
-use crate::resource::topic::Topic;
 
 /// Bytes of names in `status.topicOwners` at most; a whole resource may have 1.5 MiB.
 const MOST_OWNER_BYTES: usize = 512 << 10;
@@ -305,7 +305,7 @@ impl ConnectedCluster {
             let cluster = self.resource();
             topic.topic_name() == name
                 && topic.metadata.deletion_timestamp.is_none()
-                && topic.cluster() == Some(crate::resource::key(&*cluster))
+                && topic.cluster() == Some(tidemark_resource::key(&*cluster))
                 && cluster.check_allowed(&topic).is_ok()
         };
         // An owner from `status.topicOwners` has no uid until it has claimed its topic.

@@ -7,18 +7,18 @@ use k8s_openapi::api::core::v1::Secret as SecretObject;
 use kube::{Api, Client, ResourceExt as _};
 use tidemark_core::contract::NotApplied;
 use tidemark_core::reason::Reason;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_kafka_client::{
     AwsCredentials, AwsIdentity, ClientCertificate, ClientCredentials, Connector, Extensions, Login,
     MskSigner, PasswordMechanism, Secret, TokenEndpoint, TokenSource, msk_region, tls_connector,
 };
 use tidemark_net::tls::store::{self, KeyAndChain, Passwords};
+use tidemark_resource::kafka_cluster::{
+    ClusterOauth, ClusterSasl, KafkaCluster, KafkaClusterSpec, SaslMechanism, SecretKeyRef,
+};
 
 use crate::api_error;
 use crate::metrics::OperatorMetrics;
-use crate::resource::kafka_cluster::{
-    ClusterOauth, ClusterSasl, KafkaCluster, KafkaClusterSpec, SaslMechanism, SecretKeyRef,
-};
 
 /// How long a call may take. Shorter than on the command line: everything is tried again with the next poll.
 const DEADLINE: Duration = Duration::from_secs(15);

@@ -3,14 +3,14 @@ use kube::Client;
 use serde_json::Value;
 use tidemark_core::contract::NotApplied;
 use tidemark_core::reason::Reason;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
+use tidemark_resource::kafka_cluster::{KafkaCluster, KafkaClusterSpec};
+use tidemark_resource::strimzi::spec::StrimziSpec;
 
 use super::connection::SecretData;
 use super::{Shared, lending};
 use crate::api_error;
 use crate::metrics::OperatorMetrics;
-use crate::resource::kafka_cluster::{KafkaCluster, KafkaClusterSpec};
-use crate::resource::strimzi_spec::StrimziSpec;
 use crate::strimzi::api;
 use crate::strimzi::guards::Guards;
 

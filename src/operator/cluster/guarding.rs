@@ -1,13 +1,13 @@
 //! Whether a KafkaCluster guards the KafkaTopics that it names, for its status.
 use kube::{Client, ResourceExt as _};
 use tidemark_core::contract::NotApplied;
-use tidemark_core::telemetry::text::plural;
+use tidemark_core::text::plural;
+use tidemark_resource::bounded::Readable as _;
+use tidemark_resource::kafka_cluster::KafkaCluster;
+use tidemark_resource::strimzi::spec::{KafkaTopicScope, StrimziEffect};
 
 use super::discovery::KafkaOrError;
 use super::status::Guarding;
-use crate::resource::bounded::Readable as _;
-use crate::resource::kafka_cluster::KafkaCluster;
-use crate::resource::strimzi_spec::{KafkaTopicScope, StrimziEffect};
 use crate::strimzi::listed::ListedKafkaTopics;
 use crate::strimzi::{guards, probe};
 

@@ -6,10 +6,9 @@ use std::sync::Arc;
 use kube::ResourceExt as _;
 use kube::api::DynamicObject;
 use tidemark_core::names;
+use tidemark_core::names::format_id;
 use tidemark_kafka_client::{ClusterClient, ClusterError};
-use tidemark_log::fs::checkpoints::format_id;
-
-use crate::resource::strimzi::is_managed;
+use tidemark_resource::strimzi::is_managed;
 
 /// A KafkaTopic that Strimzi applies.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -3,8 +3,7 @@
 use kube::ResourceExt as _;
 use tidemark_core::contract::NotApplied;
 use tidemark_core::reason::Reason;
-
-use crate::resource::kafka_cluster::{KafkaCluster, SaslMechanism};
+use tidemark_resource::kafka_cluster::{KafkaCluster, SaslMechanism};
 
 /// The operator's files and identities, and the Secrets of another namespace, serve only KafkaClusters in the
 /// `trusted` namespaces.

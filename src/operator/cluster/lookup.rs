@@ -7,13 +7,13 @@ use parking_lot::Mutex;
 use tidemark_core::contract::NotApplied;
 use tidemark_kafka::Leadership;
 use tidemark_kafka::exporter::metrics::ClustersCollector;
+use tidemark_resource::kafka_cluster::KafkaCluster;
+use tidemark_resource::manifest::Key;
+use tidemark_resource::topic::Topic;
+use tidemark_resource::unready::UnreadyTopic;
 use tokio::sync::watch;
 
 use super::{KafkaClusters, Shared, TopicBackend, WorkerRole};
-use crate::resource::kafka_cluster::KafkaCluster;
-use crate::resource::manifest::Key;
-use crate::resource::topic::Topic;
-use crate::resource::unready::UnreadyTopic;
 use crate::strimzi::guards::Guards;
 
 const STARTED_CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -95,7 +95,7 @@ impl ClusterLookup {
     pub fn unready_topics(&self) -> Option<Vec<UnreadyTopic>> {
         let listed = self.terms().find(|clusters| clusters.resources().is_some())?;
         let unready = |topic: Arc<Topic>| {
-            let (namespace, name) = crate::resource::key(&*topic);
+            let (namespace, name) = tidemark_resource::key(&*topic);
             Some(UnreadyTopic {
                 cluster: topic
                     .cluster()

@@ -40,18 +40,18 @@ pub(crate) use self::connected_cluster::ConnectedCluster;
 pub(crate) use self::lookup::ClusterLookup;
 pub use self::one_owner::Claim;
 pub(crate) use self::records::RecordWrites;
-pub(crate) use self::same_brokers::{Declaration, WatchedResources};
+pub(crate) use self::same_brokers::{TopicClaim, WatchedResources};
 use self::worker::{Worker, every_topic};
 use crate::backend::inspect::Storages;
 use crate::metrics::OperatorMetrics;
-use crate::resource;
-use crate::resource::kafka_cluster::{ClusterMode, KafkaCluster};
-use crate::resource::manifest::Key;
-use crate::resource::topic::Topic;
 use crate::strimzi::guards::Guards;
 use crate::strimzi::holds::{self, KafkaTopicIndex, KafkaTopicWriter, StrimziGuard};
 use crate::strimzi::live_topics::{ClusterAccess, GuardedCluster};
 use crate::strimzi::watch::KafkaTopics;
+use tidemark_resource as resource;
+use tidemark_resource::kafka_cluster::{ClusterMode, KafkaCluster};
+use tidemark_resource::manifest::Key;
+use tidemark_resource::topic::Topic;
 
 /// How long a worker may take to end.
 const ENDS_WITHIN: Duration = Duration::from_secs(3);

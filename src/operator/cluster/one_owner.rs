@@ -8,15 +8,15 @@ use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::SpecRejection;
 use tidemark_core::storage::Storage as _;
 use tidemark_kafka::TopicRecord;
+use tidemark_resource::manifest::Key;
+use tidemark_resource::owner;
+use tidemark_resource::topic::Topic;
 
 use super::connected_cluster::ConnectedCluster;
 use super::same_brokers::{ANSWERS_WITHIN, ClusterHandle};
 use super::{KafkaClusters, stored};
 use crate::api_server::unlisted::Unlisted;
 use crate::plan::may_succeed;
-use crate::resource::manifest::Key;
-use crate::resource::owner;
-use crate::resource::topic::Topic;
 
 /// What another KafkaCluster of the same id knows of a topic that a Topic owns or has owned through it.
 struct Claimant<'a> {
@@ -58,7 +58,7 @@ impl Precedence {
 fn known(handle: &ClusterHandle, topic: &str) -> Arc<TopicRecord> {
     match (&handle.connected, &handle.resource.status) {
         (Some(connected), _) => connected.storage().topics().get(topic),
-        (None, Some(status)) => stored::of_cluster(status, topic).into(),
+        (None, Some(status)) => stored::restore_record(status, topic).into(),
         (None, None) => Arc::default(),
     }
 }

@@ -10,10 +10,10 @@ use tidemark_core::contract::Owner;
 use tidemark_core::keys::effects::{KeyEffect, effect};
 use tidemark_core::remembered::Remembered;
 use tidemark_kafka::{NotDurable, StoredTopic, TopicRecord};
+use tidemark_resource::kafka_cluster::{KafkaCluster, PendingDeletion};
 
 use crate::api_server::publisher::deleted_topic;
 use crate::events::TopicEvent;
-use crate::resource::kafka_cluster::{KafkaCluster, PendingDeletion};
 
 /// Bytes of all of them at most. A resource may have 1.5 MiB, and a field with more values could not be read back.
 const MAX_BYTES: usize = 448 << 10;

@@ -6,15 +6,15 @@ use tidemark_core::reason::Reason;
 use tidemark_kafka::TopicRecords;
 use tidemark_kafka::manage::{ClusterStorage, Declarations};
 use tidemark_kafka_client::KafkaClient;
+use tidemark_resource::conditions::READY;
+use tidemark_resource::kafka_cluster::KafkaCluster;
+use tidemark_resource::topic::Topic;
+use tidemark_resource::{key, owner};
 
 use super::connection::connector;
 use super::worker::manages;
 use super::{Shared, discovery, stored};
 use crate::backend::kafka::KafkaStorage;
-use crate::resource::conditions::READY;
-use crate::resource::kafka_cluster::KafkaCluster;
-use crate::resource::topic::Topic;
-use crate::resource::{key, owner};
 use crate::strimzi::guards::Guards;
 
 /// Returns whether `cluster` is managed, and the statuses show that `topic` owns its topic there.
@@ -27,7 +27,7 @@ pub(crate) fn is_managed_on(topic: &Topic, cluster: &KafkaCluster) -> bool {
             .condition(READY)
             .is_some_and(|ready| ready.reason != Reason::Conflict)
         && status.is_some_and(|status| {
-            let recorded = stored::of_cluster(status, topic.topic_name());
+            let recorded = stored::restore_record(status, topic.topic_name());
             recorded
                 .former_owner()
                 .is_some_and(|former| former.has_name_of(&owner(topic)))

@@ -13,15 +13,15 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tidemark_core::contract::Owner;
 use tidemark_kafka::{DurableTopics, NotDurable, TopicRecord};
+use tidemark_resource::bounded::{Bounded, Readable};
+use tidemark_resource::kafka_cluster::KafkaCluster;
+use tidemark_resource::patch_params;
+use tidemark_resource::topic::Topic;
 use tokio::sync::Semaphore;
 
 use super::status_writer::StatusWriter;
 use super::{Shared, pending_deletions, stored};
 use crate::api_error;
-use crate::resource::bounded::{Bounded, Readable};
-use crate::resource::kafka_cluster::KafkaCluster;
-use crate::resource::patch_params;
-use crate::resource::topic::Topic;
 
 /// A wave of lowerings stores 200 records at once, and the renewal of the lease would wait behind them all.
 const MAX_CONCURRENT_WRITES: usize = 16;

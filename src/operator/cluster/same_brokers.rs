@@ -10,13 +10,13 @@ use kube::runtime::reflector::{ObjectRef, Store};
 use parking_lot::Mutex;
 use tidemark_core::contract::Owner;
 use tidemark_core::storage::Storage as _;
+use tidemark_resource::kafka_cluster::KafkaCluster;
+use tidemark_resource::manifest::Key;
+use tidemark_resource::topic::Topic;
 
 use super::KafkaClusters;
 use super::connected_cluster::ConnectedCluster;
 use crate::api_server::unlisted::{Unlisted, UnlistedNamespaces};
-use crate::resource::kafka_cluster::KafkaCluster;
-use crate::resource::manifest::Key;
-use crate::resource::topic::Topic;
 
 /// How long the brokers of one KafkaCluster may delay a Topic of another.
 pub(super) const ANSWERS_WITHIN: Duration = Duration::from_secs(5);
@@ -108,7 +108,7 @@ impl ClusterHandle {
 
 /// Whether a Topic declares a topic that is about to be deleted.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Declaration {
+pub enum TopicClaim {
     Same,
     /// Another topic of that name, or none that it may have.
     Other,
@@ -137,17 +137,17 @@ impl KafkaClusters {
     }
 
     /// Whether `topic` declares the topic of its name on `cluster`, or on the engine, which a Topic of `namespace` deletes.
-    pub async fn declaration(&self, topic: &Topic, cluster: Option<&Key>, namespace: &str) -> Declaration {
+    pub async fn declaration(&self, topic: &Topic, cluster: Option<&Key>, namespace: &str) -> TopicClaim {
         let (ours, theirs) = match (cluster, topic.cluster()) {
             (Some(ours), Some(theirs)) => (ours, theirs),
-            (None, None) => return Declaration::Same,
-            _ => return Declaration::Other,
+            (None, None) => return TopicClaim::Same,
+            _ => return TopicClaim::Other,
         };
         let its_namespace = topic.namespace().unwrap_or_default();
         let is_neighbour = its_namespace == namespace;
         let possible = |counts: bool, why: String| match counts {
-            true => Declaration::Possible(why),
-            false => Declaration::Other,
+            true => TopicClaim::Possible(why),
+            false => TopicClaim::Other,
         };
         let handles = self.handles();
         let handle = |key: &Key| handles.iter().find(|handle| handle.key == *key);
@@ -157,7 +157,7 @@ impl KafkaClusters {
             return possible(is_neighbour && theirs == *ours, refused.message);
         }
         if theirs == *ours {
-            return Declaration::Same;
+            return TopicClaim::Same;
         }
         let (Some((our_handle, our_id)), Some((their_handle, their_id))) = (with_id(ours), with_id(&theirs))
         else {
@@ -170,12 +170,12 @@ impl KafkaClusters {
             );
         };
         if our_id != their_id {
-            return Declaration::Other;
+            return TopicClaim::Other;
         }
         let name = topic.topic_name();
         let (their_topic, our_topic) = tokio::join!(their_handle.topic_id(name), our_handle.topic_id(name));
         match their_handle.shares_topic_with(our_handle, (their_topic.as_deref(), our_topic.as_deref())) {
-            true => Declaration::Same,
+            true => TopicClaim::Same,
             false => possible(
                 is_neighbour && their_topic.is_none(),
                 format!(

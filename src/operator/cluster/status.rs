@@ -2,12 +2,12 @@
 use tidemark_core::contract::NotApplied;
 use tidemark_core::names::matches;
 use tidemark_core::reason::Reason;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_core::units;
 use tidemark_kafka::ClusterState;
+use tidemark_resource::conditions::{self, ConditionStatus, Finding, READY};
+use tidemark_resource::kafka_cluster::{ClusterMode, KafkaCluster, KafkaClusterStatus};
 
-use crate::resource::conditions::{self, ConditionStatus, Finding, READY};
-use crate::resource::kafka_cluster::{ClusterMode, KafkaCluster, KafkaClusterStatus};
 use crate::status::time;
 
 /// The longest check interval of the brokers, ms, or why it is not known.

@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use kube::{Api, ResourceExt as _};
 use tidemark_kafka::NotDurable;
+use tidemark_resource::kafka_cluster::{KafkaCluster, KafkaClusterStatus};
 use tokio::sync::{Mutex, watch};
 
 use super::{Shared, pending_deletions};
 use crate::api_error;
 use crate::api_server::writes;
-use crate::resource::kafka_cluster::{KafkaCluster, KafkaClusterStatus};
 
 pub(super) struct StatusWriter {
     shared: Shared,

@@ -8,14 +8,14 @@ use tidemark_core::origin::Origin;
 use tidemark_core::reason::Reason;
 use tidemark_core::remembered::Remembered;
 use tidemark_kafka::{ClampedLimits, StoredTopic, TopicRecord};
+use tidemark_resource::bounded::unreadable_status_fields;
+use tidemark_resource::conditions::RETENTION_APPLIED;
+use tidemark_resource::kafka_cluster::KafkaClusterStatus;
+use tidemark_resource::status::StatusPlan;
+use tidemark_resource::topic::Topic;
+use tidemark_resource::{desired, stored_messages};
 
 use super::pending_deletions;
-use crate::resource::bounded::unreadable_status_fields;
-use crate::resource::conditions::RETENTION_APPLIED;
-use crate::resource::kafka_cluster::KafkaClusterStatus;
-use crate::resource::status::StatusPlan;
-use crate::resource::topic::Topic;
-use crate::resource::{desired, stored_messages};
 
 /// The fields of its status in which a Topic stores the record of its topic.
 pub(super) fn topic_fields(record: &TopicRecord) -> [(&'static str, Value); 4] {
@@ -135,12 +135,12 @@ pub(super) fn all_of_cluster(status: &KafkaClusterStatus) -> BTreeMap<String, To
     let topics = status.topic_owners.keys().chain(status.pending_deletions.keys());
     topics
         .chain(status.topic_readers.keys())
-        .map(|topic| (topic.clone(), of_cluster(status, topic)))
+        .map(|topic| (topic.clone(), restore_record(status, topic)))
         .collect()
 }
 
-/// One of those.
-pub(super) fn of_cluster(status: &KafkaClusterStatus, topic: &str) -> TopicRecord {
+/// The record that a KafkaCluster's status holds for this topic.
+pub(super) fn restore_record(status: &KafkaClusterStatus, topic: &str) -> TopicRecord {
     let deletion = status.pending_deletions.get(topic);
     deletion.and_then(pending_deletions::restored).unwrap_or_else(|| {
         let owner = status
@@ -177,7 +177,7 @@ pub(super) fn positions(all: Remembered) -> Remembered {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::resource::bounded::Bounded;
+    use tidemark_resource::bounded::Bounded;
 
     fn us() -> Owner {
         serde_json::from_value(json!({"uid": "1", "namespace": "shop", "name": "orders"})).unwrap()

@@ -8,13 +8,13 @@ use axum::{Json, Router};
 use serde::{Deserialize, Serialize};
 use tidemark_core::contract::ProblemCode;
 use tidemark_core::storage::StorageError;
+use tidemark_resource::kafka_cluster::KafkaCluster;
+use tidemark_resource::reader_rules::TopicRule;
+use tidemark_resource::topic::Readers;
 
 use super::storage_routes::{self, ProblemResponse};
 use crate::backend::engine::segment;
 use crate::cluster::{ClusterLookup, TopicBackend};
-use crate::resource::kafka_cluster::KafkaCluster;
-use crate::resource::reader_rules::TopicRule;
-use crate::resource::topic::Readers;
 use crate::source::kubernetes::ClusterSettings;
 
 const CONNECTING: &str = "the operator is still connecting to the cluster; try again";
@@ -116,7 +116,7 @@ fn not_listed() -> ProblemResponse {
 }
 
 fn indexed(lookup: &ClusterLookup, cluster: &KafkaCluster) -> IndexedCluster {
-    let key = crate::resource::key(cluster);
+    let key = tidemark_resource::key(cluster);
     let (topics, problem) = match lookup.cluster(&key) {
         TopicBackend::Cluster(served) => (served.storage().declared_topics().into_keys().collect(), None),
         TopicBackend::Unavailable(blocked) => (Vec::new(), Some(blocked.message)),

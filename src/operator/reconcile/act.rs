@@ -1,9 +1,10 @@
 //! Carries out a plan: the stage of a reconciliation that changes a topic in storage.
 use tidemark_core::contract::{Outcome, ProblemCode, Verdict};
+use tidemark_core::failpoints::fail_point;
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::StorageKind;
 use tidemark_core::storage::{Backend, StorageError};
-use tidemark_core::telemetry::failpoints::fail_point;
+use tidemark_resource::topic::Topic;
 use tracing::debug;
 
 use super::declaration::Declaration;
@@ -11,7 +12,6 @@ use super::observe::Observed;
 use super::{Finalizer, Reconciler, suspension};
 use crate::events::{self, TopicEvent};
 use crate::plan::{self, Observation, PlannedAction, ReconcilePlan};
-use crate::resource::topic::Topic;
 
 /// What came of a plan.
 #[derive(Default)]

@@ -2,13 +2,13 @@
 use tidemark_core::contract::{NotApplied, Owner};
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::Backend;
+use tidemark_resource::desired;
+use tidemark_resource::topic::Topic;
 
 use super::act::Effects;
 use super::observe::Observed;
 use super::owners::Owners;
 use crate::plan::{self, PlanInput, ReconcilePlan};
-use crate::resource::desired;
-use crate::resource::topic::Topic;
 
 /// The Topic that is reconciled.
 pub(super) struct Declaration<'a> {

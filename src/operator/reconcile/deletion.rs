@@ -3,8 +3,11 @@ use std::borrow::Cow;
 use std::time::Duration;
 
 use tidemark_core::contract::{DeletionPolicy, NotApplied, Owner, Remedy};
+use tidemark_core::failpoints::fail_point;
 use tidemark_core::storage::Backend;
-use tidemark_core::telemetry::failpoints::fail_point;
+use tidemark_resource::accepted_loss::AcceptedLoss;
+use tidemark_resource::conditions::with_ending;
+use tidemark_resource::topic::Topic;
 use tracing::{info, warn};
 
 use super::declaration::Declaration;
@@ -12,9 +15,6 @@ use super::observe::Observed;
 use super::owners::{Owners, Removal};
 use super::{Reconciler, Reconciliation};
 use crate::plan::{self, ReconcilePlan};
-use crate::resource::accepted_loss::AcceptedLoss;
-use crate::resource::conditions::with_ending;
-use crate::resource::topic::Topic;
 
 impl<S: Backend> Reconciler<S> {
     pub(super) async fn reconcile_deletion(

@@ -8,11 +8,11 @@ use tidemark_core::contract::{
 };
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::Storage;
-use tidemark_core::telemetry::text::without_topic;
+use tidemark_core::text::without_topic;
+use tidemark_resource::overdue_deletion::OverdueDeletion;
 use tracing::info;
 
 use crate::events::{self, TopicEvent};
-use crate::resource::overdue_deletion::OverdueDeletion;
 
 /// How often a deletion that is due is requested.
 pub const DUE_DELETIONS_INTERVAL: Duration = Duration::from_secs(10);

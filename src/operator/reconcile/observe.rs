@@ -1,14 +1,14 @@
 //! Reads the state of a topic from storage, and finds out which resource owns it.
+use tidemark_core::failpoints::fail_point;
 use tidemark_core::spec_rules::StorageKind;
 use tidemark_core::storage::{Backend, StorageError};
-use tidemark_core::telemetry::failpoints::fail_point;
+use tidemark_resource::topic::Topic;
 use tracing::warn;
 
 use super::Reconciler;
 use super::declaration::Declaration;
 use super::owners::{Existence, Owners};
 use crate::plan::{Observation, Ownership};
-use crate::resource::topic::Topic;
 
 const HIDDEN_OWNER: &str = "it may not read that namespace. To take the topic over with its records, as after a restore, \
                             set spec.adopt to true";

@@ -1,7 +1,6 @@
 //! What a reconciliation needs to know from the source of its Topic: Kubernetes, or a directory of manifests.
 use tidemark_core::contract::{NotApplied, Owner};
-
-use crate::resource::topic::Topic;
+use tidemark_resource::topic::Topic;
 
 /// Whether a resource still exists.
 #[derive(Debug, Clone, PartialEq, Eq)]

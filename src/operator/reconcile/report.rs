@@ -4,15 +4,15 @@ use std::time::Duration;
 use tidemark_core::contract::{Outcome, ProblemCode};
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::Backend;
+use tidemark_resource::conditions::{self, ConditionStatus, Finding, READY, RECONCILING, STALLED};
+use tidemark_resource::status::TopicStatus;
+use tidemark_resource::topic::Topic;
 use tracing::warn;
 
 use super::act::Effects;
 use super::{Next, Reconciler, Reconciliation};
 use crate::events::{self, TopicEvent};
 use crate::plan::{Observation, ReconcilePlan};
-use crate::resource::conditions::{self, ConditionStatus, Finding, READY, RECONCILING, STALLED};
-use crate::resource::status::TopicStatus;
-use crate::resource::topic::Topic;
 use crate::status::throttle::{self, StatusDifference};
 use crate::status::{self, Facts};
 

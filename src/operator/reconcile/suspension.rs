@@ -6,10 +6,10 @@
 use tidemark_core::contract::{DesiredTopic, Owner, ProblemCode};
 use tidemark_core::spec_rules::StorageKind;
 use tidemark_core::storage::{Backend, Storage, StorageError};
+use tidemark_resource::desired;
+use tidemark_resource::topic::Topic;
 
 use crate::plan::frozen;
-use crate::resource::desired;
-use crate::resource::topic::Topic;
 
 /// The name of the topic that a Topic has, which an edit of `spec.topicName` does not change.
 pub(crate) fn owned_name(topic: &Topic) -> &str {

@@ -7,9 +7,10 @@ mod watch_backoff;
 
 use std::time::Duration;
 
+use tidemark_resource::manifest::{ManifestState, ValidationError};
+use tidemark_resource::status::TopicStatus;
+
 use super::events::TopicEvent;
-use crate::resource::manifest::{ManifestState, ValidationError};
-use crate::resource::status::TopicStatus;
 
 /// Time within which an engine that was restarted answers again. Shorter outages are not reported in any
 /// status.

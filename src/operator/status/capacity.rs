@@ -4,10 +4,10 @@ use tidemark_core::contract::ObservedTopic;
 use tidemark_core::keys::{RETENTION_BYTES, SEGMENT_BYTES};
 use tidemark_core::reason::Reason;
 use tidemark_core::units::about_bytes;
+use tidemark_resource::conditions::{CAPACITY_OK, ConditionStatus, Finding};
+use tidemark_resource::status::StatusCapacity;
 
 use super::only_compacts;
-use crate::resource::conditions::{CAPACITY_OK, ConditionStatus, Finding};
-use crate::resource::status::StatusCapacity;
 
 /// Partitions x (retention.bytes + segment.bytes): the size that the topic can reach before a retention pass.
 pub fn capacity(found: &ObservedTopic) -> Option<StatusCapacity> {

@@ -4,10 +4,10 @@ use tidemark_core::contract::{DesiredTopic, ObservedTopic, ValueSource};
 use tidemark_core::max_age::show_max_age;
 use tidemark_core::spec_rules::StorageKind;
 use tidemark_core::units::show_duration_ms;
+use tidemark_resource::conditions::{ConditionStatus, READY, RETENTION_APPLIED};
+use tidemark_resource::topic::{ConfigValue, Topic, TopicSpec, Trim};
 
 use crate::plan::{Observation, ReconcilePlan};
-use crate::resource::conditions::{ConditionStatus, READY, RETENTION_APPLIED};
-use crate::resource::topic::{ConfigValue, Topic, TopicSpec, Trim};
 use crate::status::Facts;
 use crate::{notes, status};
 

@@ -2,8 +2,7 @@
 use std::time::{Duration, Instant};
 
 use tidemark_core::reason::Reason;
-
-use crate::resource::status::{StatusReaderAtRisk, TopicStatus};
+use tidemark_resource::status::{StatusReaderAtRisk, TopicStatus};
 
 /// Shortest time between two writes of a status in which only positions and counts of records differ.
 pub(crate) const STATS_INTERVAL: Duration = Duration::from_secs(10);
@@ -110,7 +109,7 @@ fn without_stats(status: &TopicStatus) -> TopicStatus {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::resource::status::StatusReaders;
+    use tidemark_resource::status::StatusReaders;
 
     #[test]
     fn groups_that_take_turns_on_two_thousand_topics_cause_sixty_writes_a_minute() {

@@ -5,12 +5,11 @@ use tidemark_core::max_age::{exact_duration, show_max_age};
 use tidemark_core::min_age;
 use tidemark_core::reason::Reason;
 use tidemark_core::remembered::Remembered;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_core::units::show_duration_ms;
-
-use crate::resource::conditions::{ConditionStatus, Finding, MAX_AGE_OK, TRIM_ACTIVE};
-use crate::resource::status::{MAX_LISTED, StatusKeptBytes, StatusMaxAge, StatusTrim};
-use crate::resource::topic::Topic;
+use tidemark_resource::conditions::{ConditionStatus, Finding, MAX_AGE_OK, TRIM_ACTIVE};
+use tidemark_resource::status::{MAX_LISTED, StatusKeptBytes, StatusMaxAge, StatusTrim};
+use tidemark_resource::topic::Topic;
 
 pub(crate) fn trim(found: &ObservedTrim) -> StatusTrim {
     let behind = || found.readers.iter().filter(|reader| reader.bytes > 0);

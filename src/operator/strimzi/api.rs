@@ -4,11 +4,10 @@ use kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind, ListParams};
 use serde_json::Value;
 use tidemark_core::contract::NotApplied;
 use tidemark_core::reason::Reason;
-
-use crate::resource::bounded::Bounded;
-use crate::resource::kafka_topic::CLUSTER_LABEL;
-use crate::resource::strimzi::{STRIMZI_GROUP, STRIMZI_KIND};
-use crate::resource::strimzi_spec::KafkaTopicScope;
+use tidemark_resource::bounded::Bounded;
+use tidemark_resource::strimzi::kafka_topic::CLUSTER_LABEL;
+use tidemark_resource::strimzi::spec::KafkaTopicScope;
+use tidemark_resource::strimzi::{STRIMZI_GROUP, STRIMZI_KIND};
 
 /// Versions of Strimzi's API, newest first.
 const VERSIONS: [&str; 2] = ["v1", "v1beta2"];

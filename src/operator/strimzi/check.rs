@@ -3,18 +3,20 @@ use kube::ResourceExt as _;
 use kube::api::DynamicObject;
 use tidemark_core::contract::{DeclaredReader, NotApplied, OnLoss, ReadersPolicy, Verdict};
 use tidemark_core::reason::Reason;
+use tidemark_resource::accepted_loss::{ACCEPT_LOSS_ANNOTATION, AcceptedLoss};
+use tidemark_resource::bounded::{Readable as _, UNREADABLE};
+use tidemark_resource::desired::{self, Violation};
+use tidemark_resource::kafka_cluster::KafkaCluster;
+use tidemark_resource::manifest::ValidationError;
+use tidemark_resource::reader_rules::TopicDefaults;
+use tidemark_resource::strimzi::hold::HELD;
+use tidemark_resource::strimzi::kafka_topic::{self, MANAGED_ANNOTATION, READERS_ANNOTATION, StrimziTopic};
+use tidemark_resource::strimzi::lifetime_annotations::{
+    MAX_AGE_ANNOTATION, READ_FOR_ANNOTATION, TRIM_ANNOTATION,
+};
+use tidemark_resource::topic::Topic;
 
 use super::{api, denials, reports};
-use crate::resource::accepted_loss::{ACCEPT_LOSS_ANNOTATION, AcceptedLoss};
-use crate::resource::bounded::{Readable as _, UNREADABLE};
-use crate::resource::desired::{self, Violation};
-use crate::resource::hold::HELD;
-use crate::resource::kafka_cluster::KafkaCluster;
-use crate::resource::kafka_topic::{self, MANAGED_ANNOTATION, READERS_ANNOTATION, StrimziTopic};
-use crate::resource::lifetime_annotations::{MAX_AGE_ANNOTATION, READ_FOR_ANNOTATION, TRIM_ANNOTATION};
-use crate::resource::manifest::ValidationError;
-use crate::resource::reader_rules::TopicDefaults;
-use crate::resource::topic::Topic;
 
 /// Errors of one KafkaTopic that are named.
 const MAX_ERRORS: usize = 5;

@@ -6,10 +6,10 @@ use kube::api::{DynamicObject, Patch};
 use kube::{Client, ResourceExt as _};
 use serde_json::json;
 use tidemark_core::reason::Reason;
+use tidemark_resource::patch_params;
 
 use super::api;
 use crate::api_error;
-use crate::resource::patch_params;
 use crate::status::time;
 
 /// When a deletion was last denied, in RFC 3339. `NoReadersKnown` follows once one was denied for that reason.

@@ -4,11 +4,11 @@ use kube::ResourceExt as _;
 use kube::api::DynamicObject;
 use tidemark_core::contract::Verdict;
 use tidemark_core::reason::Reason;
+use tidemark_resource::strimzi::hold::HELD;
+use tidemark_resource::strimzi::is_managed;
+use tidemark_resource::strimzi::kafka_topic::MANAGED_ANNOTATION;
 
 use super::review;
-use crate::resource::hold::HELD;
-use crate::resource::kafka_topic::MANAGED_ANNOTATION;
-use crate::resource::strimzi::is_managed;
 
 pub(crate) fn topic_name(object: &DynamicObject) -> &str {
     let named = object

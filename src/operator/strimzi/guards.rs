@@ -5,9 +5,8 @@ use kube::ResourceExt as _;
 use serde_json::Value;
 use tidemark_core::contract::NotApplied;
 use tidemark_core::reason::Reason;
-
-use crate::resource::kafka_cluster::KafkaCluster;
-use crate::resource::strimzi_spec::KafkaTopicScope;
+use tidemark_resource::kafka_cluster::KafkaCluster;
+use tidemark_resource::strimzi::spec::KafkaTopicScope;
 
 /// The KafkaClusters that guard KafkaTopics: one for those of each Topic Operator.
 #[derive(Debug, Clone, Default)]

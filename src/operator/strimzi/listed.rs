@@ -5,14 +5,14 @@ use std::sync::Arc;
 use kube::ResourceExt as _;
 use kube::api::DynamicObject;
 use tidemark_core::contract::Verdict;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
+use tidemark_resource::kafka_cluster::KafkaCluster;
+use tidemark_resource::strimzi::hold::{HELD, Pause};
+use tidemark_resource::strimzi::is_managed;
+use tidemark_resource::strimzi::kafka_topic::StrimziTopic;
 
 use super::{check, duplicates, reports};
 use crate::backend::kafka::{HeldTopic, WatchedTopics};
-use crate::resource::hold::{HELD, Pause};
-use crate::resource::kafka_cluster::KafkaCluster;
-use crate::resource::kafka_topic::StrimziTopic;
-use crate::resource::strimzi::is_managed;
 
 /// The KafkaTopics that a KafkaCluster guards.
 #[derive(Default)]

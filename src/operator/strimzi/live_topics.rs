@@ -11,10 +11,10 @@ use tidemark_kafka::ClusterState;
 use tidemark_kafka::manage::ClusterStorage;
 use tidemark_kafka::planned::{Applier, TopicPlanner, is_missing};
 use tidemark_kafka_client::KafkaClient;
+use tidemark_resource::strimzi::kafka_topic::StrimziTopic;
 
 use super::review;
 use crate::backend::kafka::manifests::{self, AppliedManifest, EarlierManifest, ManifestVersion};
-use crate::resource::kafka_topic::StrimziTopic;
 
 /// The connection to the Kafka cluster of KafkaTopics, or why there is none.
 pub(crate) type ClusterAccess = Result<GuardedCluster, NotApplied>;

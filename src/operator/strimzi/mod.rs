@@ -2,7 +2,7 @@
 //!
 //! Strimzi applies a spec at once, and sets back whatever others change, so admission is the only gate. The
 //! [webhook](crate::admission) checks a change against the live topic, and `review` decides what becomes of it: a
-//! blocked one gets a [hold](crate::resource::hold). On the leader, `holds` ends them, and reports.
+//! blocked one gets a [hold](tidemark_resource::strimzi::hold). On the leader, `holds` ends them, and reports.
 pub mod api;
 pub mod check;
 pub(crate) mod denials;

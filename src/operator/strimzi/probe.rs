@@ -7,10 +7,10 @@ use kube::{Client, ResourceExt as _};
 use serde_json::json;
 use tidemark_core::contract::NotApplied;
 use tidemark_core::reason::Reason;
+use tidemark_resource::strimzi::hold::{Annotations, HELD};
 
 use super::api;
 use crate::api_error;
-use crate::resource::hold::{Annotations, HELD};
 
 const QUESTION: &str = "Probe";
 const ANSWER: &str = "Guarded";

@@ -8,15 +8,15 @@ use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::reason::Reason;
 use tidemark_core::remembered::Remembered;
 use tidemark_core::settings::SettingValues;
+use tidemark_resource::strimzi::hold::Pause;
+use tidemark_resource::strimzi::kafka_topic::StrimziTopic;
+use tidemark_resource::strimzi::lifetime_annotations::{
+    MAX_AGE_STATUS_ANNOTATION, REMEMBERED_ANNOTATION, TRIM_STATUS_ANNOTATION,
+};
+use tidemark_resource::topic::PAUSED_ANNOTATION;
 
 use crate::backend::kafka::{TrimAndMaxAge, TrimTerms, WatchedTopic};
 use crate::events::TopicEvent;
-use crate::resource::hold::Pause;
-use crate::resource::kafka_topic::StrimziTopic;
-use crate::resource::lifetime_annotations::{
-    MAX_AGE_STATUS_ANNOTATION, REMEMBERED_ANNOTATION, TRIM_STATUS_ANNOTATION,
-};
-use crate::resource::topic::PAUSED_ANNOTATION;
 use crate::status::trim::memory_note;
 
 /// The annotation of each condition of a [`TrimAndMaxAge`], and the action of its events.

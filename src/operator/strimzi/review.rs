@@ -8,21 +8,21 @@ use tidemark_core::contract::{Outcome, SettingChange, Verdict};
 use tidemark_core::keys::effects::only_raises;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
+use tidemark_resource::accepted_loss::ACCEPT_LOSS_ANNOTATION;
+use tidemark_resource::bounded::UNREADABLE;
+use tidemark_resource::kafka_cluster::KafkaCluster;
+use tidemark_resource::strimzi::hold::{self, Annotations, HELD, Pause, VERDICT};
+use tidemark_resource::strimzi::is_managed;
+use tidemark_resource::strimzi::kafka_topic::{
+    CLUSTER_LABEL, MANAGED_ANNOTATION, PAUSE_ANNOTATION, READERS_ANNOTATION, StrimziHandling,
+};
+use tidemark_resource::strimzi::lifetime_annotations::{
+    MAX_AGE_ANNOTATION, MIN_AGE_ANNOTATION, READ_FOR_ANNOTATION, TRIM_ANNOTATION, is_misspelt,
+};
+use tidemark_resource::strimzi::spec::{KafkaTopicScope, StrimziEffect};
 
 use super::listed::is_held;
 use super::{api, check, duplicates};
-use crate::resource::accepted_loss::ACCEPT_LOSS_ANNOTATION;
-use crate::resource::bounded::UNREADABLE;
-use crate::resource::hold::{self, Annotations, HELD, Pause, VERDICT};
-use crate::resource::kafka_cluster::KafkaCluster;
-use crate::resource::kafka_topic::{
-    CLUSTER_LABEL, MANAGED_ANNOTATION, PAUSE_ANNOTATION, READERS_ANNOTATION, StrimziHandling,
-};
-use crate::resource::lifetime_annotations::{
-    MAX_AGE_ANNOTATION, MIN_AGE_ANNOTATION, READ_FOR_ANNOTATION, TRIM_ANNOTATION, is_misspelt,
-};
-use crate::resource::strimzi::is_managed;
-use crate::resource::strimzi_spec::{KafkaTopicScope, StrimziEffect};
 
 const STRIMZI_FINALIZER: &str = "strimzi.io/topic-operator";
 
@@ -131,7 +131,7 @@ pub(crate) fn unless_harmless(mut verdict: Verdict, is_new_topic: bool) -> Verdi
     };
     let raises =
         !verdict.changes.is_empty() && only_raises(&settings(|one| &one.from), &settings(|one| &one.to));
-    verdict.leave_to_others(is_new_topic || raises);
+    verdict.allow_for_strimzi(is_new_topic || raises);
     verdict
 }
 

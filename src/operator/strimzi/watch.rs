@@ -10,13 +10,13 @@ use futures::TryStreamExt as _;
 use kube::Client;
 use kube::api::{DynamicObject, ListParams, WatchEvent, WatchParams};
 use parking_lot::Mutex;
+use tidemark_resource::key;
+use tidemark_resource::manifest::Key;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::api::{self, StrimziApi};
 use crate::api_error;
 use crate::metrics::OperatorMetrics;
-use crate::resource::key;
-use crate::resource::manifest::Key;
 
 /// After how long the API server ends a watch, seconds. It is then resumed.
 const WATCH_SECONDS: u32 = 60;

@@ -34,12 +34,12 @@ use tidemark_kafka::{StoredTopic, TopicRecords};
 use tidemark_log::fs::files::DiskFiles;
 use tidemark_log::open_log::LogStarts as _;
 use tidemark_log::store::{Batch, Store, Table};
-use tidemark_operator::resource::bounded::{Bounded, Readable};
-use tidemark_operator::resource::crd;
-use tidemark_operator::resource::kafka_cluster::{KafkaCluster, KafkaClusterSpec};
-use tidemark_operator::resource::manifest::ValidationError;
-use tidemark_operator::resource::topic::Topic;
 use tidemark_operator::source::directory::status_files::StatusFiles;
+use tidemark_resource::bounded::{Bounded, Readable};
+use tidemark_resource::crd;
+use tidemark_resource::kafka_cluster::{KafkaCluster, KafkaClusterSpec};
+use tidemark_resource::manifest::ValidationError;
+use tidemark_resource::topic::Topic;
 
 use crate::scene::run;
 use crate::support::random::rounds;

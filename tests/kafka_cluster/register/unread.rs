@@ -3,8 +3,8 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 use tidemark_core::names::REGISTER_TOPIC;
+use tidemark_core::names::format_id;
 use tidemark_kafka_client::ClusterClient as _;
-use tidemark_log::fs::checkpoints::format_id;
 use tidemark_protocol::client::ClientRecord;
 
 use super::{LEDGER, Site};

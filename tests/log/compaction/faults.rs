@@ -3,7 +3,7 @@ use std::os::unix::process::ExitStatusExt;
 use std::process::Command;
 use std::sync::Arc;
 
-use tidemark_core::telemetry::failpoints;
+use tidemark_core::failpoints;
 use tidemark_log::compaction::CleaningError;
 use tidemark_log::open_log::OpenLog;
 use tidemark_log::record::compression::Codec;

@@ -1,8 +1,8 @@
 //! A history on the real engine, with real requests.
 use kafka_protocol::messages::{DeleteGroupsRequest, GroupId};
 use tidemark_core::contract::{DeclaredReader, DeletionPolicy, EngineEvent, IgnoredReader, WhenNone};
-use tidemark_operator::resource::topic::Topic;
 use tidemark_protocol::client::{Client, ClientRecord};
+use tidemark_resource::topic::Topic;
 use tidemark_simulation::engine::{Manifest, Pod};
 use tidemark_simulation::log::DAY_MS;
 use tidemark_simulation::{Membership, Spec};

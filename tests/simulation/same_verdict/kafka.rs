@@ -2,7 +2,7 @@
 use std::time::Duration;
 
 use tidemark_core::contract::EngineEvent;
-use tidemark_operator::resource::topic::Topic;
+use tidemark_resource::topic::Topic;
 use tidemark_simulation::cluster::{OFFSETS_RETENTION_MS, ORDERS};
 use tidemark_simulation::{Membership, Setup, Simulation, Spec};
 

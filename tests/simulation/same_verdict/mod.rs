@@ -4,7 +4,7 @@ mod kafka;
 mod table;
 
 use tidemark_core::contract::{EngineEvent, EventKind};
-use tidemark_operator::resource::topic::Topic;
+use tidemark_resource::topic::Topic;
 use tidemark_simulation::log::DAY_MS;
 use tidemark_simulation::{Membership, Spec};
 

@@ -4,13 +4,13 @@ use std::sync::Arc;
 use tidemark_core::contract::{
     DesiredTopic, IgnoredReader, PartitionTrim, ReadersPolicy, TrimPolicy, Verdict,
 };
+use tidemark_core::names::format_id;
 use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::clock::Clock as _;
 use tidemark_kafka::ClusterState;
 use tidemark_kafka::TopicRecord;
 use tidemark_kafka::manage::once::{ChangeEnd, OnceManager, OneChange, TrimEnd};
 use tidemark_kafka::planned::{AdvanceWatch, KnownSpec, TopicPlanner};
-use tidemark_log::fs::checkpoints::format_id;
 use tokio_util::sync::CancellationToken;
 
 use crate::client::SimulatedClient;

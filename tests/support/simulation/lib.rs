@@ -43,11 +43,11 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
 use tidemark_core::contract::{DeletionPolicy, EventKind, OnLoss, Verdict};
-pub use tidemark_core::telemetry::defences::Defence;
+pub use tidemark_core::failpoints::defences::Defence;
 use tidemark_core::telemetry::exposition::Exposition;
 use tidemark_operator::preview::{self, ManifestChange};
-use tidemark_operator::resource::desired::desired;
-use tidemark_operator::resource::topic::{PAUSED_ANNOTATION, Topic};
+use tidemark_resource::desired::desired;
+use tidemark_resource::topic::{PAUSED_ANNOTATION, Topic};
 use tokio::time::sleep;
 
 pub use self::client::SimulatedClient;

@@ -2,8 +2,8 @@
 use serde_json::json;
 use tidemark_core::contract::{OnLoss, ReadersPolicy, WhenNone};
 use tidemark_core::settings::Overrides;
-use tidemark_operator::resource::reader_rules::TopicRule;
-use tidemark_operator::resource::topic::Topic;
+use tidemark_resource::reader_rules::TopicRule;
+use tidemark_resource::topic::Topic;
 
 use crate::cluster::{PARTITIONS, TOPICS};
 use crate::log::{

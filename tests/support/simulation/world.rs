@@ -8,7 +8,7 @@ use tidemark_core::contract::EngineEvent;
 use tidemark_core::random::Random;
 use tidemark_core::settings::Overrides;
 use tidemark_kafka::StoredTopic;
-use tidemark_operator::resource::topic::Topic;
+use tidemark_resource::topic::Topic;
 use uuid::Uuid;
 
 use crate::cluster::{

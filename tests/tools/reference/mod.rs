@@ -8,9 +8,9 @@ use serde_json::Value;
 use tidemark_cli::help;
 use tidemark_core::keys::{TOPIC_KEYS, TopicKey, spec_range};
 use tidemark_core::reason::{Progress, Reason};
-use tidemark_operator::resource::crd;
-use tidemark_operator::resource::schema::units_of;
-use tidemark_operator::resource::topic::Topic;
+use tidemark_resource::crd;
+use tidemark_resource::schema::units_of;
+use tidemark_resource::topic::Topic;
 
 use crate::support::peers;
 

@@ -9,7 +9,7 @@ use kafka_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 use tidemark_core::access::Operation;
 use tidemark_core::newtypes::TopicRef;
 use tidemark_core::telemetry::logging::LineLimit;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_protocol::error_code;
 use tidemark_protocol::error_code::ErrorCode;
 

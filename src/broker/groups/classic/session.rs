@@ -4,7 +4,7 @@ use std::sync::Arc;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::leave_group_response::MemberResponse;
 use kafka_protocol::messages::{HeartbeatRequest, LeaveGroupRequest, OffsetCommitRequest};
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_protocol::error_code;
 use tidemark_protocol::error_code::ErrorCode;
 

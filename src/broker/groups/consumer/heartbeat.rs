@@ -7,7 +7,7 @@ use kafka_protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeart
 use kafka_protocol::protocol::StrBytes;
 use regex::{Regex, RegexBuilder};
 use tidemark_core::newtypes::TopicRef;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_protocol::error_code::ErrorCode;
 
 use super::ConsumerGroup;

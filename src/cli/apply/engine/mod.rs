@@ -12,11 +12,11 @@ use tidemark_core::contract::{
 use tidemark_core::keys::FILE_DELETE_DELAY_MS;
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::{Storage as _, StorageError};
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_kafka::manage::once::{ChangeEnd, TrimEnd};
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::backend::engine_survey;
-use tidemark_operator::resource::target::Target;
+use tidemark_resource::target::Target;
 use tokio_util::sync::CancellationToken;
 
 use super::{Applier, Asking, Candidate};

@@ -10,13 +10,13 @@ use tidemark_core::contract::Outcome;
 use tidemark_core::keys::effects::{keeps_as_long, rank};
 use tidemark_core::keys::{self, RETENTION_MS, TopicKey};
 use tidemark_core::settings::Overrides;
-use tidemark_core::telemetry::text;
-use tidemark_core::telemetry::text::shortened;
+use tidemark_core::text;
+use tidemark_core::text::shortened;
 use tidemark_kafka::{FALLBACK_WARNING, FallbackRisk};
 use tidemark_operator::preview;
-use tidemark_operator::resource::accepted_loss::AcceptedLoss;
-use tidemark_operator::resource::target::Target;
 use tidemark_protocol::admin::{ConfigSource, ConfigSynonym};
+use tidemark_resource::accepted_loss::AcceptedLoss;
+use tidemark_resource::target::Target;
 
 use super::planner::progress;
 use super::reader_flags::GivenReaders;

@@ -13,7 +13,7 @@ use tidemark_engine::offline::{AtRest, OfflineError};
 use tidemark_operator::plan::is_in_force;
 use tidemark_operator::preview;
 use tidemark_operator::preview::ManifestChange;
-use tidemark_operator::resource::accepted_loss::AcceptedLoss;
+use tidemark_resource::accepted_loss::AcceptedLoss;
 
 use super::operator_rules;
 use super::planner::Planner;

@@ -18,8 +18,8 @@ use tidemark_kafka::{
 };
 use tidemark_kafka_client::{ClusterClient, TopicMetadata};
 use tidemark_operator::backend::kafka::manifests::{self, AppliedManifest, EarlierManifest, ManifestVersion};
-use tidemark_operator::resource::target::Target;
 use tidemark_protocol::error_code::ErrorCode;
+use tidemark_resource::target::Target;
 
 use super::defaults::BrokerDefaults;
 use super::planner::Planner;

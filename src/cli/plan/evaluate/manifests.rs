@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context as _, bail, ensure};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use tidemark_core::contract::{DesiredTopic, OnLoss, Outcome, ReadersPolicy, Verdict};
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_kafka::register::ManifestRules;
 use tidemark_operator::backend::kafka::manifests::ManifestVersion;
 use tidemark_operator::preview;
-use tidemark_operator::resource::accepted_loss::AcceptedLoss;
-use tidemark_operator::resource::target::Target;
+use tidemark_resource::accepted_loss::AcceptedLoss;
+use tidemark_resource::target::Target;
 
 use super::planner::Planner;
 use super::reader_flags::{GivenReaders, WithReaderFlags};

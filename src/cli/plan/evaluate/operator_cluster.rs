@@ -4,9 +4,9 @@ use tidemark_core::contract::{DesiredTopic, ReadersPolicy, Verdict};
 use tidemark_core::settings::Overrides;
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::read_api::clusters::{IndexedCluster, StorageIndex};
-use tidemark_operator::resource::desired::{policy_of, readers_policy};
-use tidemark_operator::resource::reader_rules::TopicDefaults;
-use tidemark_operator::resource::topic::Readers;
+use tidemark_resource::desired::{policy_of, readers_policy};
+use tidemark_resource::reader_rules::TopicDefaults;
+use tidemark_resource::topic::Readers;
 
 use super::engine::RunningEngine;
 use super::planner::Planner;

@@ -9,8 +9,8 @@ use tidemark_core::contract::{Outcome, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_operator::plan::PAUSED_MESSAGE;
 use tidemark_operator::preview;
-use tidemark_operator::resource::kafka_topic::MANAGED_ANNOTATION;
-use tidemark_operator::resource::strimzi::is_managed;
+use tidemark_resource::strimzi::is_managed;
+use tidemark_resource::strimzi::kafka_topic::MANAGED_ANNOTATION;
 
 use super::operator_rules::ClaimedNames;
 use crate::output::progress_line::ProgressLine;

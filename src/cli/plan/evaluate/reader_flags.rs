@@ -7,8 +7,8 @@ use tidemark_core::contract::{Audience, Outcome, ReadersPolicy, Remedy, Verdict}
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules;
 use tidemark_kafka::register::Register;
-use tidemark_operator::resource::accepted_loss::AcceptedLoss;
-use tidemark_operator::resource::reader_rules::ReaderRules;
+use tidemark_resource::accepted_loss::AcceptedLoss;
+use tidemark_resource::reader_rules::ReaderRules;
 
 use super::planner::Planner;
 use crate::flags::readers::ReaderFlags;
@@ -120,13 +120,13 @@ impl<'a> GivenReaders<'a> {
         if self.rules.is_some() || verdict.reason == Reason::CompactedData {
             offer(topic, change, verdict);
         } else {
-            verdict.word_for(Audience::Flags);
+            verdict.rename_fields_for(Audience::Flags);
         }
     }
 }
 
 fn offer(topic: &str, change: &AcceptedLoss, verdict: &mut Verdict) {
-    verdict.word_for(Audience::Flags);
+    verdict.rename_fields_for(Audience::Flags);
     if AcceptedLoss::can_lift(verdict) {
         let (topic, change) = (topic.to_owned(), change.to_string());
         verdict.add_next_step(Remedy::AcceptLossInFile { topic, change });

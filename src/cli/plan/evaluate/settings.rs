@@ -11,10 +11,10 @@ use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
 use tidemark_core::survey::{ManagedBy, TopicSurvey};
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_core::units::parse_duration_ms;
-use tidemark_operator::resource::accepted_loss::AcceptedLoss;
-use tidemark_operator::resource::target::Target;
+use tidemark_resource::accepted_loss::AcceptedLoss;
+use tidemark_resource::target::Target;
 
 use super::defaults::BrokerDefaults;
 use super::planner::MAX_CONCURRENT_PLANS;

@@ -5,10 +5,10 @@ use std::path::Path;
 
 use kube::ResourceExt as _;
 use tidemark_core::contract::{DeletionPolicy, Outcome};
-use tidemark_operator::resource::accepted_loss::ACCEPT_LOSS_ANNOTATION;
-use tidemark_operator::resource::contents::TopicKind;
-use tidemark_operator::resource::kafka_topic::{CLUSTER_LABEL, MANAGED_ANNOTATION};
-use tidemark_operator::resource::topic::Topic;
+use tidemark_resource::accepted_loss::ACCEPT_LOSS_ANNOTATION;
+use tidemark_resource::manifest::contents::TopicKind;
+use tidemark_resource::strimzi::kafka_topic::{CLUSTER_LABEL, MANAGED_ANNOTATION};
+use tidemark_resource::topic::Topic;
 
 use super::manifests::unchecked::{Relevance, SkippedManifest};
 use super::manifests::{DeploymentId, ForeignFile, InvalidManifest, Read, ResourceId, ValidManifest};

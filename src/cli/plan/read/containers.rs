@@ -2,8 +2,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidemark_core::contract::DeletionPolicy;
-use tidemark_core::telemetry::text::shortened;
-use tidemark_operator::resource::document::Node;
+use tidemark_core::text::shortened;
+use tidemark_resource::manifest::document::Node;
 
 use super::hooks;
 use super::manifests::{DeploymentId, Read};

@@ -1,10 +1,10 @@
 //! The changes of the brokers' defaults that manifests and plans of Terraform make.
 use std::collections::{BTreeMap, BTreeSet};
-use tidemark_core::telemetry::text::shortened;
+use tidemark_core::text::shortened;
 
-use tidemark_operator::resource::document::Node;
-use tidemark_operator::resource::kafka_topic::CLUSTER_LABEL;
-use tidemark_operator::resource::skipped::is_deleting_default;
+use tidemark_resource::manifest::document::Node;
+use tidemark_resource::manifest::skipped::is_deleting_default;
+use tidemark_resource::strimzi::kafka_topic::CLUSTER_LABEL;
 
 use super::manifests::{DeploymentId, Read};
 use super::selector::TopicSelector;

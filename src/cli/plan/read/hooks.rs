@@ -3,9 +3,9 @@
 //! A hook is deleted before it is created again, and its topic with it.
 use kube::ResourceExt as _;
 use tidemark_core::contract::{DeletionPolicy, Verdict};
-use tidemark_core::telemetry::text::shortened;
+use tidemark_core::text::shortened;
 use tidemark_core::units::MINUTE_MS;
-use tidemark_operator::resource::topic::Topic;
+use tidemark_resource::topic::Topic;
 
 use crate::plan::declared::{Declared, EarlierVersion};
 use crate::plan::input::{PlanItem, TopicReplacement};

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::bail;
 use clap::Args;
-use tidemark_operator::resource::reader_rules::ReaderRules;
+use tidemark_resource::reader_rules::ReaderRules;
 
 use self::comparison::ManifestComparison;
 use self::kafka_clusters::{KafkaClusters, PlannedCluster};

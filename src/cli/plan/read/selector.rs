@@ -8,8 +8,8 @@ use anyhow::bail;
 use kube::ResourceExt as _;
 use kube::core::{Expression, Selector, SelectorExt as _};
 use tidemark_core::names::matches;
-use tidemark_core::telemetry::text::shortened;
-use tidemark_operator::resource::kafka_topic::CLUSTER_LABEL;
+use tidemark_core::text::shortened;
+use tidemark_resource::strimzi::kafka_topic::CLUSTER_LABEL;
 
 use crate::output;
 use crate::output::job_log;

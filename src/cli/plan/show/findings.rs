@@ -1,6 +1,6 @@
 //! What one run of a plan found, before it has a format.
 use tidemark_core::names::REGISTER_TOPIC;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 
 use super::shared::first_few;
 use crate::output::job_log;

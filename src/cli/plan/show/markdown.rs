@@ -5,7 +5,7 @@
 use std::fmt::Write;
 
 use tidemark_core::contract::Attention;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 
 use super::findings::{PINNING, PlanOutput};
 use super::layout::Layout;

@@ -5,7 +5,7 @@ use tidemark_core::contract::{Attention, ReaderTotal, Verdict};
 use tidemark_core::keys;
 use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::reason::Reason;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_core::units::{about_bytes, scaled, show_limit_ms};
 
 use super::layout::{Layout, mark};

@@ -5,7 +5,7 @@ use tidemark_core::contract::{
     SettingChange, Verdict, WarningKind,
 };
 use tidemark_core::reason::Reason;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_core::units;
 
 use super::layout::Layout;

@@ -5,7 +5,7 @@ use std::str::FromStr;
 use anyhow::Context;
 use clap::ValueEnum;
 use serde::Serialize;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 
 use super::findings::{PINNING, PlanOutput};
 use super::layout::Layout;

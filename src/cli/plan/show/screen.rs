@@ -1,6 +1,6 @@
 //! A whole plan for a terminal or the log of a job: what needs attention first, and the rest in a line.
 use tidemark_core::contract::{Attention, RemedyKind};
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_core::units::about_bytes;
 
 use super::findings::{PINNING, PlanOutput};

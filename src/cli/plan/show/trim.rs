@@ -1,7 +1,7 @@
 //! The part of a verdict's text that is about trim and `maxAge`.
 use tidemark_core::contract::{ObservedTrim, Verdict};
 use tidemark_core::spec_rules::trim_summary;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 
 use super::layout::Layout;
 

@@ -7,7 +7,7 @@ use crate::decision::subject::subject;
 use crate::keys::{RETENTION_BYTES, RETENTION_MS};
 use crate::reason::Reason;
 use crate::retention::STOPPED_MARGIN_MS;
-use crate::telemetry::text;
+use crate::text;
 use crate::units::{DAY_MS, HOUR_MS, about_bytes, rounded_up, show_duration_ms};
 
 pub(super) fn check(facts: &Facts, _: &Findings) -> Option<Finding> {

@@ -4,7 +4,7 @@ use super::{FreeingStep, KeptBy, RemoteStorage};
 use crate::contract::list_readers;
 use crate::keys::{LOCAL_RETENTION_MS, RETENTION_BYTES, RETENTION_MS};
 use crate::survey::{CommandLines, DeclaringTopic, NextStep, PartitionSurvey, ReaderSurvey, TopicSurvey};
-use crate::telemetry::text;
+use crate::text;
 use crate::units::{about_bytes, about_duration_ms, show_duration_ms};
 
 /// How long the trim of a step watches the readers. It is short, because a disk is filling up.

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use tidemark_core::contract::{PartitionTrim, TrimOnce, TrimPolicy, TrimmedOnce};
 use tidemark_core::decision::{Action, TrimFacts, decide};
+use tidemark_core::names::format_id;
 use tidemark_core::retention::{Rules, counted_readers};
-use tidemark_log::fs::checkpoints::format_id;
 use tidemark_log::retain::TrimRequest;
 
 use super::trim::{Trimmer, add_to_round};

@@ -3,8 +3,8 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use tidemark_core::contract::Verdict;
+use tidemark_core::names::format_id;
 use tidemark_core::storage::StorageError;
-use tidemark_log::fs::checkpoints::format_id;
 use tokio::time::sleep;
 
 use super::rules::PAUSE;

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use tidemark_core::names::format_id;
 use tidemark_core::storage::StorageError;
 use tidemark_core::survey::ManagedBy;
 use tidemark_kafka_client::{Answers, ClusterClient as _, ClusterError, TopicMetadata};
-use tidemark_log::fs::checkpoints::format_id;
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::sleep;
 

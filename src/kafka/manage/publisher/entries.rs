@@ -3,9 +3,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tidemark_core::contract::{Owner, ReadersPolicy};
+use tidemark_core::names::format_id;
 use tidemark_core::survey::{ManagedBy, ResourceKind};
 use tidemark_kafka_client::{ClusterClient as _, ClusterError};
-use tidemark_log::fs::checkpoints::format_id;
 
 use crate::manage::cluster::Cluster;
 use crate::register::entry::published_readers;

@@ -7,6 +7,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use tidemark_core::contract::ReadersPolicy;
+use tidemark_core::failpoints::defences::Defence;
 use tidemark_core::positions::KnownPosition;
 use tidemark_core::remembered::{
     CommitState, GroupPartitions, GroupTimes, MOST_STORED_POSITIONS, PositionBounds, Remembered,
@@ -14,8 +15,7 @@ use tidemark_core::remembered::{
 };
 use tidemark_core::retention::{Activity, Reading, Runs};
 use tidemark_core::sorted_map::SortedMap;
-use tidemark_core::telemetry::defences::Defence;
-use tidemark_core::telemetry::text::ranges;
+use tidemark_core::text::ranges;
 
 use super::group::{GroupMemory, NO_COMMIT, Source};
 use super::{LastPositions, OTHER_GROUPS, counts, reading};

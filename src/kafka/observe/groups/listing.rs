@@ -3,7 +3,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures::future::join_all;
-use tidemark_core::telemetry::defences::Defence;
+use tidemark_core::failpoints::defences::Defence;
 use tidemark_kafka_client::{
     Answers, ClusterClient, ClusterDescription, ClusterError, Commits, Coordinators, GroupListing,
 };

@@ -18,7 +18,7 @@ use super::{
     BrokerSettings, Described, FOREIGN_TIERING, MAX_TOPICS, SettingsByBroker, SettingsOnBroker, broker_keys,
     last, overrides, topic_resources,
 };
-use crate::observe::memory::LogMemory;
+use crate::observe::memory::PollCache;
 use crate::observe::snapshot::POLL_INTERVAL;
 use crate::observe::state::{ClusterState, answer, answered};
 
@@ -98,47 +98,24 @@ impl ClusterSettings {
             keys.insert(key);
         }
         let keys: Vec<&str> = keys.into_iter().collect();
-        let uptime = LogMemory::of(client).map(LogMemory::uptime).unwrap_or_default();
+        let uptime = PollCache::of(client).map(PollCache::uptime).unwrap_or_default();
         // Rounded, because polls begin at multiples of their interval.
         let turn = uptime.div_duration_f64(POLL_INTERVAL).round() as usize;
         let shares = shares(state, topics, turn);
-        let mut requests = Vec::new();
-        for (broker, share) in &shares {
-            requests.push(read_broker(client, *broker, share, &keys));
-        }
         let mut settings = Self {
             brokers: previous.brokers.clone(),
             ..Self::default()
         };
-        let mut found = Answers::new();
-        let mut responses = BTreeMap::new();
-        for (broker, response) in shares.keys().zip(join_all(requests).await) {
-            let outcome = response.map(|response| {
-                for (topic, overrides) in response.overrides {
-                    if !found.contains_key(&topic) || asked_broker(state, &topic, turn) == Some(*broker) {
-                        found.insert(topic, overrides);
-                    }
-                }
-                responses.insert(*broker, response.broker);
-            });
-            settings.answered.insert(*broker, outcome);
-        }
+        let is_asked = |topic: &str, broker: i32| asked_broker(state, topic, turn) == Some(broker);
+        let (mut found, responses) = settings.ask_leaders(client, &shares, &keys, is_asked).await;
         let Some(stand_in) = responses.keys().next().copied() else {
             let failure = settings.failure().cloned();
             return Err(failure.unwrap_or_else(|| ErrorCode::BrokerNotAvailable.into()));
         };
-        let mut missed: Vec<Arc<str>> = shares.values().flatten().cloned().collect();
-        missed.retain(|topic| !found.contains_key(topic));
-        if !missed.is_empty() {
-            found.extend(read_broker(client, stand_in, &missed, &keys).await?.overrides);
-        }
+        ask_stand_in(client, stand_in, &shares, &keys, &mut found).await?;
         for (id, mut broker) in responses {
             let probes = probes(&broker, shares.get(&id).map_or(&[], Vec::as_slice), &found);
-            if !probes.is_empty()
-                && let Ok(probed) = read_broker(client, id, &probes, &keys).await
-            {
-                broker.defaults.extend(probed.broker.defaults);
-            }
+            probe_hidden_defaults(client, id, &probes, &keys, &mut broker).await;
             let readable = answered(&found).next();
             if let Some((topic, _)) = readable
                 && let Err(error) = broker.read_fallback(client, id, topic).await
@@ -156,7 +133,36 @@ impl ClusterSettings {
         Ok(settings)
     }
 
-    /// Reads those of one topic. One that does not exist has the defaults of all brokers.
+    /// Asks each broker for its share of the topics, and notes which have answered. Where several return a topic, the
+    /// broker that `is_asked` for it counts.
+    async fn ask_leaders(
+        &mut self,
+        client: &impl ClusterClient,
+        shares: &Shares,
+        keys: &[&str],
+        is_asked: impl Fn(&str, i32) -> bool,
+    ) -> (FoundOverrides, BTreeMap<i32, BrokerSettings>) {
+        let mut requests = Vec::new();
+        for (broker, share) in shares {
+            requests.push(read_broker(client, *broker, share, keys));
+        }
+        let mut found = Answers::new();
+        let mut responses = BTreeMap::new();
+        for (broker, response) in shares.keys().zip(join_all(requests).await) {
+            let outcome = response.map(|response| {
+                for (topic, overrides) in response.overrides {
+                    if !found.contains_key(&topic) || is_asked(&topic, *broker) {
+                        found.insert(topic, overrides);
+                    }
+                }
+                responses.insert(*broker, response.broker);
+            });
+            self.answered.insert(*broker, outcome);
+        }
+        (found, responses)
+    }
+
+    /// Reads the settings of one topic. One that does not exist has the defaults of all brokers.
     ///
     /// # Errors
     /// When no broker answers, or it does not return the topic.
@@ -248,6 +254,42 @@ impl ClusterSettings {
     }
 }
 
+/// The topics that each broker is asked for.
+type Shares = BTreeMap<i32, Vec<Arc<str>>>;
+/// The overrides of each topic, as a broker has returned them.
+type FoundOverrides = Answers<Arc<str>, Arc<Overrides>>;
+
+/// Asks a broker that has answered for the topics of those that have not.
+async fn ask_stand_in(
+    client: &impl ClusterClient,
+    stand_in: i32,
+    shares: &Shares,
+    keys: &[&str],
+    found: &mut FoundOverrides,
+) -> Result<(), ClusterError> {
+    let mut missed: Vec<Arc<str>> = shares.values().flatten().cloned().collect();
+    missed.retain(|topic| !found.contains_key(topic));
+    if !missed.is_empty() {
+        found.extend(read_broker(client, stand_in, &missed, keys).await?.overrides);
+    }
+    Ok(())
+}
+
+/// Adds the defaults that the `probes` inherit to what is known of a broker. After a failure they stay as they were.
+async fn probe_hidden_defaults(
+    client: &impl ClusterClient,
+    id: i32,
+    probes: &[Arc<str>],
+    keys: &[&str],
+    broker: &mut BrokerSettings,
+) {
+    if !probes.is_empty()
+        && let Ok(probed) = read_broker(client, id, probes, keys).await
+    {
+        broker.defaults.extend(probed.broker.defaults);
+    }
+}
+
 /// The leader of the topic whose `turn` it is, or else any broker that is up.
 fn asked_broker(state: &ClusterState, topic: &str, turn: usize) -> Option<i32> {
     let partitions = state
@@ -266,9 +308,9 @@ fn asked_broker(state: &ClusterState, topic: &str, turn: usize) -> Option<i32> {
 }
 
 /// The topics to ask each broker for. One that leads none is asked for any, which shows its defaults.
-fn shares(state: &ClusterState, topics: &[Arc<str>], turn: usize) -> BTreeMap<i32, Vec<Arc<str>>> {
+fn shares(state: &ClusterState, topics: &[Arc<str>], turn: usize) -> Shares {
     let up = state.cluster.brokers.iter();
-    let mut shares: BTreeMap<i32, Vec<Arc<str>>> = up.map(|broker| (broker.id, Vec::new())).collect();
+    let mut shares: Shares = up.map(|broker| (broker.id, Vec::new())).collect();
     let existing = || topics.iter().filter(|topic| !state.lacks(topic));
     for topic in existing() {
         if let Some(share) = asked_broker(state, topic, turn).and_then(|broker| shares.get_mut(&broker)) {
@@ -284,11 +326,7 @@ fn shares(state: &ClusterState, topics: &[Arc<str>], turn: usize) -> BTreeMap<i3
 
 /// Topics that inherit a default which the broker's own `share` hides. An override hides one only from a client
 /// that may not read the settings of the broker, and only for some keys.
-fn probes(
-    broker: &BrokerSettings,
-    share: &[Arc<str>],
-    all: &Answers<Arc<str>, Arc<Overrides>>,
-) -> Vec<Arc<str>> {
+fn probes(broker: &BrokerSettings, share: &[Arc<str>], all: &FoundOverrides) -> Vec<Arc<str>> {
     let Some(first) = share.iter().find_map(|topic| all.get(topic)?.as_ref().ok()) else {
         return answered(all)
             .take(1)

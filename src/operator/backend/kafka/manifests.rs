@@ -12,11 +12,11 @@ use tidemark_core::storage::StorageError;
 use tidemark_kafka::planned::{Applier, KnownSpec, TopicPlanner, internal_deletion};
 use tidemark_kafka::{ClusterState, PlanError, TopicRecord};
 use tidemark_kafka_client::ClusterClient;
+use tidemark_resource::accepted_loss::{ACCEPT_LOSS_ANNOTATION, AcceptedLoss};
+use tidemark_resource::strimzi::kafka_topic::MANAGED_ANNOTATION;
+use tidemark_resource::topic::Topic;
 
 use crate::preview;
-use crate::resource::accepted_loss::{ACCEPT_LOSS_ANNOTATION, AcceptedLoss};
-use crate::resource::kafka_topic::MANAGED_ANNOTATION;
-use crate::resource::topic::Topic;
 
 /// One version of a manifest.
 #[derive(Debug, Clone, Copy)]

@@ -2,12 +2,12 @@
 //! state.
 use tidemark_core::contract::{DeletionPolicy, Health, OnLoss};
 use tidemark_core::telemetry::manual_clock::ManualClock;
+use tidemark_resource::topic::{FINALIZER, PAUSED_ANNOTATION, Topic};
 
 use super::report::CONFLICT_INTERVAL;
 use super::*;
 use crate::backend::fake_storage::FakeStorage;
 use crate::plan;
-use crate::resource::topic::{FINALIZER, PAUSED_ANNOTATION, Topic};
 
 /// A resource, its storage, and how the source would behave around them.
 struct Scene {

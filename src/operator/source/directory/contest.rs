@@ -5,21 +5,21 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tidemark_core::storage::Storage;
 
-use super::scan::{Declaration, Key};
+use super::scan::{FileEntry, Key};
 
 /// The declarations of one Topic, by file.
-pub type Declarations = BTreeMap<String, Declaration>;
+pub type FileEntries = BTreeMap<String, FileEntry>;
 
 /// The files, those nearest to the top of the directory first: copies tend to be put into folders.
-pub fn ranked(files: &Declarations) -> Vec<(&String, &Declaration)> {
+pub fn ranked(files: &FileEntries) -> Vec<(&String, &FileEntry)> {
     let mut ranked: Vec<_> = files.iter().collect();
     ranked.sort_by_key(|(file, _)| file.matches('/').count());
     ranked
 }
 
 /// Why none of the files counts, as a clause; `None` where it does not matter which one does.
-pub fn disagreement(files: &Declarations) -> Option<String> {
-    let declared = |declaration: &Declaration| {
+pub fn disagreement(files: &FileEntries) -> Option<String> {
+    let declared = |declaration: &FileEntry| {
         let topic = declaration.topic.as_ref()?;
         Some((topic.spec.clone(), topic.is_paused()))
     };
@@ -36,7 +36,7 @@ pub fn disagreement(files: &Declarations) -> Option<String> {
 
 /// The Topics that are declared differently in several files, and whose topic the storage does not have: such
 /// a topic has no record to lose.
-pub async fn uncreated(storage: &impl Storage, declared: Vec<(&Key, &Declarations)>) -> BTreeSet<Key> {
+pub async fn uncreated(storage: &impl Storage, declared: Vec<(&Key, &FileEntries)>) -> BTreeSet<Key> {
     let mut uncreated = BTreeSet::new();
     for (key, files) in declared {
         let first = ranked(files).first().and_then(|(_, first)| first.topic.as_ref());

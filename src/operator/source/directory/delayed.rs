@@ -4,10 +4,10 @@ use std::collections::HashMap;
 
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, ReadersPolicy};
 use tidemark_core::storage::{Storage, StorageError};
+use tidemark_resource::reader_rules::TopicRule;
 
 use super::rules::RulesInForce;
 use crate::reconcile::due_deletions::with_rules;
-use crate::resource::reader_rules::TopicRule;
 
 #[derive(Debug, Default)]
 pub(super) struct DelayedTopics {

@@ -3,6 +3,7 @@ use std::future::ready;
 
 use tidemark_core::contract::{DeletionPolicy, OwnedTopic};
 use tidemark_core::storage::Backend;
+use tidemark_resource::topic::{Topic, TopicSpec};
 use tokio::time::Instant;
 
 use super::reading::DirectoryReading;
@@ -10,7 +11,6 @@ use super::{DirectorySource, presence, shown};
 use crate::reconcile::due_deletions::{
     DUE_DELETIONS_INTERVAL, DeletionBlocker, report_outcomes, request_due,
 };
-use crate::resource::topic::{Topic, TopicSpec};
 use crate::source::SourceReport;
 
 impl<S: Backend> DirectorySource<S> {

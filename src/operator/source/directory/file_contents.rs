@@ -1,12 +1,12 @@
 //! What a file in a tree of manifests means, by its name and its place as well as its text.
 use std::path::Path;
 
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
+use tidemark_resource::manifest::contents::{self, ManifestEntry, Meaning, ReadOptions};
+use tidemark_resource::manifest::kustomization::{self, Kustomization};
+use tidemark_resource::manifest::skipped::{self, Mentions, Skipped, SkippedKind, Subject};
 
 use super::scan;
-use crate::resource::contents::{self, ManifestEntry, Meaning, ReadOptions};
-use crate::resource::kustomization::{self, Kustomization};
-use crate::resource::skipped::{self, Mentions, Skipped, SkippedKind, Subject};
 
 /// Documentation shows manifests without declaring them.
 const DOCUMENTATION: [&str; 5] = ["adoc", "html", "md", "mdx", "rst"];

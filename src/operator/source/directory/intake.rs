@@ -7,6 +7,9 @@ use tidemark_core::contract::{DeletionPolicy, NotApplied};
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::Backend;
 use tidemark_core::telemetry::clock::millis;
+use tidemark_resource::manifest::ValidationError;
+use tidemark_resource::target::Target;
+use tidemark_resource::topic::{Topic, TopicSpec};
 use tokio::time::Instant;
 
 use super::declared::uid;
@@ -18,9 +21,6 @@ use super::scheduled::ScheduledTopic;
 use super::status_files::MANIFEST_ANNOTATION;
 use super::{DirectorySettings, DirectorySource, contest, keep, shown};
 use crate::reconcile::suspension::owned_name;
-use crate::resource::manifest::ValidationError;
-use crate::resource::target::Target;
-use crate::resource::topic::{Topic, TopicSpec};
 use crate::source::SourceReport;
 use crate::status;
 
@@ -58,7 +58,7 @@ impl<S: Backend> DirectorySource<S> {
     pub(super) fn first_seen<'a>(
         &self,
         scan: &'a io::Result<DirectoryReading>,
-    ) -> Vec<(&'a Key, &'a contest::Declarations)> {
+    ) -> Vec<(&'a Key, &'a contest::FileEntries)> {
         let declared = scan.iter().flat_map(|reading| &reading.scan.declared);
         declared
             .filter(|(key, _)| !self.topics.contains_key(*key))

@@ -34,6 +34,10 @@ use parking_lot::Mutex;
 use tidemark_core::contract::{EngineEvent, EventKind};
 use tidemark_core::storage::{Backend, StorageError};
 use tidemark_core::telemetry::clock::Clock;
+use tidemark_resource::conditions::STORAGE_HEALTHY;
+use tidemark_resource::overdue_deletion::OverdueDeletion;
+use tidemark_resource::target::Target;
+use tidemark_resource::topic::{FINALIZER, Topic};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -54,10 +58,6 @@ use crate::backoff::{Backoff, spread};
 use crate::events;
 use crate::metrics::RunningReconciliation;
 use crate::reconcile::{Finalizer, Next, Reconciler, Reconciliation};
-use crate::resource::conditions::STORAGE_HEALTHY;
-use crate::resource::overdue_deletion::OverdueDeletion;
-use crate::resource::target::Target;
-use crate::resource::topic::{FINALIZER, Topic};
 
 /// Topics of a Kafka cluster that are reconciled side by side: each waits for brokers most of the time.
 const MAX_CONCURRENT_ON_KAFKA: usize = 200;

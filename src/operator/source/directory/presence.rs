@@ -11,14 +11,14 @@ use std::time::Duration;
 use kube::ResourceExt as _;
 use tidemark_core::contract::{DeletionPolicy, NotApplied};
 use tidemark_core::reason::Reason;
+use tidemark_resource::manifest::ValidationError;
+use tidemark_resource::topic::Topic;
 use tokio::time::Instant;
 
 use super::contest;
 use super::reading::Unapplied;
-use super::scan::{Declaration, DirectoryId, Key, Scan, declared};
+use super::scan::{DirectoryId, FileEntry, Key, Scan, declared};
 use crate::reconcile::suspension::owned_name;
-use crate::resource::manifest::ValidationError;
-use crate::resource::topic::Topic;
 
 /// Where the manifest of a Topic is, or was.
 #[derive(Debug, Clone)]
@@ -231,7 +231,7 @@ pub struct Effective<'a> {
 /// `with_defaults` makes of a manifest what would be applied.
 pub(crate) fn effective<'a>(
     key: &Key,
-    files: &'a BTreeMap<String, Declaration>,
+    files: &'a BTreeMap<String, FileEntry>,
     known: Option<(&Topic, &mut Presence)>,
     is_uncreated: bool,
     with_defaults: impl Fn(&Topic) -> Topic,

@@ -7,15 +7,15 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use kube::ResourceExt as _;
+use tidemark_resource::manifest::Manifests;
+use tidemark_resource::manifest::contents::{self, ManifestEntry, Meaning, ReadOptions, TopicKind};
+use tidemark_resource::manifest::skipped::{Mentions, Skipped, SkippedKind, Subject};
+use tidemark_resource::target::Target;
+use tidemark_resource::topic::Topic;
 
 use super::file_contents;
 use super::rules::{self, RulesReading};
 use super::scan::{self, Scan};
-use crate::resource::contents::{self, ManifestEntry, Meaning, ReadOptions, TopicKind};
-use crate::resource::manifest::Manifests;
-use crate::resource::skipped::{Mentions, Skipped, SkippedKind, Subject};
-use crate::resource::target::Target;
-use crate::resource::topic::Topic;
 
 /// One reading: what the directory declares, and what else is in it.
 #[derive(Debug, Default)]

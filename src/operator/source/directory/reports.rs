@@ -1,10 +1,11 @@
 //! Reports what is wrong with the files of a directory, each thing once.
 use std::collections::{BTreeMap, HashSet};
 
+use tidemark_resource::manifest::ValidationError;
+
 use super::Reporter;
 use super::settings::DirectorySettings;
 use super::status_files::StatusFiles;
-use crate::resource::manifest::ValidationError;
 use crate::source::SourceReport;
 
 /// Notes that are logged of one reading; the others are counted.

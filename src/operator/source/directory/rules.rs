@@ -9,14 +9,14 @@ use std::time::Duration;
 use thiserror::Error;
 use tidemark_core::contract::{FollowedRules, NotApplied, PolicyRules, ReadersPolicy, WhenNone};
 use tidemark_core::reason::Reason;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
+use tidemark_resource::desired;
+use tidemark_resource::manifest::ValidationError;
+use tidemark_resource::reader_rules::{ReaderRules, TopicDefaults, TopicRule};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
 use super::scan;
-use crate::resource::desired;
-use crate::resource::manifest::ValidationError;
-use crate::resource::reader_rules::{ReaderRules, TopicDefaults, TopicRule};
 
 /// How often the file is compared with what it was.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);

@@ -9,15 +9,15 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use rustix::fs::OFlags;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_net::text::decode;
+use tidemark_resource::manifest::contents;
+use tidemark_resource::manifest::{self, Manifests, ValidationError};
+use tidemark_resource::target::Target;
+use tidemark_resource::topic::Topic;
 
 use super::reading::DirectoryReader;
-use crate::resource::contents;
-pub use crate::resource::manifest::Key;
-use crate::resource::manifest::{self, Manifests, ValidationError};
-use crate::resource::target::Target;
-use crate::resource::topic::Topic;
+pub use tidemark_resource::manifest::Key;
 
 /// Device and inode of a directory: another one is another place, whatever its path.
 pub type DirectoryId = (u64, u64);
@@ -32,7 +32,7 @@ const DEEPEST: usize = 16;
 pub struct Scan {
     pub place: DirectoryId,
     /// For each Topic the files that declare it.
-    pub declared: BTreeMap<Key, BTreeMap<String, Declaration>>,
+    pub declared: BTreeMap<Key, BTreeMap<String, FileEntry>>,
     /// Validation errors by file.
     pub errors: BTreeMap<String, Vec<ValidationError>>,
     /// Files and folders that may declare unknown Topics.
@@ -47,7 +47,7 @@ pub struct Scan {
 
 /// How a file declares a Topic.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Declaration {
+pub struct FileEntry {
     /// First line of its document; 0 where it has an error.
     pub line: usize,
     pub topic: Option<Topic>,
@@ -258,7 +258,7 @@ impl Scan {
             return;
         }
         for key in manifests.named {
-            let declaration = Declaration { line: 0, topic: None };
+            let declaration = FileEntry { line: 0, topic: None };
             self.declared
                 .entry(key)
                 .or_default()
@@ -279,7 +279,7 @@ impl Scan {
                 continue;
             }
             let topic = Some(located.topic);
-            files.insert(file.to_owned(), Declaration { line, topic });
+            files.insert(file.to_owned(), FileEntry { line, topic });
         }
         if manifests.hidden {
             self.unreadable.insert(file.to_owned());

@@ -1,12 +1,12 @@
 //! A Topic of a directory, with what its reconciliations depend on.
 use tidemark_core::contract::NotApplied;
 use tidemark_core::reason::Reason;
+use tidemark_resource::conditions::READY;
+use tidemark_resource::status::Condition;
+use tidemark_resource::topic::{FINALIZER, Topic};
 use tokio::time::Instant;
 
 use super::presence::Presence;
-use crate::resource::conditions::READY;
-use crate::resource::status::Condition;
-use crate::resource::topic::{FINALIZER, Topic};
 
 #[derive(Debug)]
 pub struct ScheduledTopic {

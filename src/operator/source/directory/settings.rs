@@ -3,10 +3,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use tidemark_core::contract::WhenNone;
+use tidemark_resource::reader_rules::ReaderRules;
+use tidemark_resource::target::Target;
 
 use crate::metrics::OperatorMetrics;
-use crate::resource::reader_rules::ReaderRules;
-use crate::resource::target::Target;
 use crate::status::throttle::STATS_INTERVAL;
 
 #[derive(Debug, Clone)]

@@ -11,12 +11,12 @@ use std::thread;
 use parking_lot::Mutex;
 use tidemark_log::fs::private;
 use tidemark_log::store::format;
+use tidemark_resource::manifest::ValidationError;
+use tidemark_resource::overdue_deletion::OverdueDeletion;
+use tidemark_resource::topic::Topic;
 
 use super::scan::Key;
 use crate::backend::engine::ControlClient;
-use crate::resource::manifest::ValidationError;
-use crate::resource::overdue_deletion::OverdueDeletion;
-use crate::resource::topic::Topic;
 
 /// The validation errors of manifests, beside the records: an object of lists, by the name of the file.
 pub const VALIDATION_ERRORS: &str = "faults.json";

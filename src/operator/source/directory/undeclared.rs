@@ -7,14 +7,16 @@ use std::time::Duration;
 
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::Backend;
+use tidemark_resource::conditions::{
+    self, ConditionStatus, Finding, READY, RECONCILING, STALLED, TRIM_ACTIVE,
+};
+use tidemark_resource::topic::Topic;
 use tokio::time::Instant;
 
 use super::declared::owner;
 use super::scan::Key;
 use crate::events::TopicEvent;
 use crate::reconcile::suspension::{owned_name, suspend};
-use crate::resource::conditions::{self, ConditionStatus, Finding, READY, RECONCILING, STALLED, TRIM_ACTIVE};
-use crate::resource::topic::Topic;
 use crate::status;
 
 const MESSAGE: &str = "nothing is trimmed or lowered: its manifest has been missing since `tidemark run` started, so \

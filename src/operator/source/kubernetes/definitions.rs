@@ -12,6 +12,8 @@ use parking_lot::Mutex;
 use serde::Serialize;
 use serde_json::{Value, json};
 use tidemark_core::reason::Reason;
+use tidemark_resource::crd;
+use tidemark_resource::topic::{API_VERSION, Topic};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -22,8 +24,6 @@ use crate::api_server::writes;
 use crate::cluster::WorkerRole;
 use crate::events::TopicEvent;
 use crate::metrics::OperatorMetrics;
-use crate::resource::crd;
-use crate::resource::topic::{API_VERSION, Topic};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// While fields are missing. The API server needs less to publish a new schema.

@@ -4,6 +4,8 @@ use kube::Resource as _;
 use parking_lot::Mutex;
 use tidemark_core::contract::{OwnedTopic, ReadersPolicy};
 use tidemark_core::storage::Backend;
+use tidemark_resource::manifest::Key;
+use tidemark_resource::overdue_deletion::OverdueDeletion;
 
 use super::Context;
 use super::owners::Successor;
@@ -14,8 +16,6 @@ use crate::cluster::ConnectedCluster;
 use crate::reconcile::due_deletions::{
     DUE_DELETIONS_INTERVAL, DeletionBlocker, report_outcomes, request_due,
 };
-use crate::resource::manifest::Key;
-use crate::resource::overdue_deletion::OverdueDeletion;
 
 /// A KafkaCluster that is served; `None` is the engine.
 type Cluster<'a> = Option<(&'a Key, &'a ConnectedCluster)>;

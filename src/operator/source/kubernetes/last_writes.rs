@@ -3,8 +3,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::time::Instant;
 
 use parking_lot::Mutex;
-
-use crate::resource::topic::Topic;
+use tidemark_resource::topic::Topic;
 
 /// By the uid of the Topic.
 #[derive(Debug, Default)]

@@ -7,12 +7,12 @@ use futures::channel::mpsc::UnboundedReceiver;
 use kube::runtime::reflector::{ObjectRef, Store};
 use tidemark_core::contract::{EngineEvent, EventKind};
 use tidemark_core::storage::Backend;
+use tidemark_resource::manifest::Key;
+use tidemark_resource::topic::Topic;
 
 use super::Context;
 use crate::cluster::ClusterEvent;
 use crate::events;
-use crate::resource::manifest::Key;
-use crate::resource::topic::Topic;
 use crate::source::RESTARTS_WITHIN;
 
 /// Reconciles the Topics that a deleted one may have blocked.

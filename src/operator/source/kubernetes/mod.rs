@@ -36,10 +36,14 @@ use kube::runtime::utils::{Predicate, PredicateConfig};
 use kube::runtime::{WatchStreamExt as _, predicates, watcher};
 use parking_lot::Mutex;
 use tidemark_core::contract::{NotApplied, Owner};
+use tidemark_core::failpoints::fail_point;
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::{Backend, NoStorage};
 use tidemark_core::telemetry::clock::Clock;
-use tidemark_core::telemetry::failpoints::fail_point;
+use tidemark_resource::bounded::Bounded;
+use tidemark_resource::owner;
+use tidemark_resource::status::TopicStatus;
+use tidemark_resource::topic::{DeletionPolicy, FINALIZER, Topic};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
@@ -63,10 +67,6 @@ use crate::cluster::{
 use crate::events::TopicEvent;
 use crate::metrics::{OperatorMetrics, RunningReconciliation};
 use crate::reconcile::{Finalizer, Next, Reconciler, Reconciliation};
-use crate::resource::bounded::Bounded;
-use crate::resource::owner;
-use crate::resource::status::TopicStatus;
-use crate::resource::topic::{DeletionPolicy, FINALIZER, Topic};
 use crate::status::throttle::{STATS_INTERVAL, StatsWrites};
 
 /// What every reconciliation shares.

@@ -3,12 +3,12 @@ use futures::stream::{self, BoxStream};
 use futures::{Stream, StreamExt as _};
 use kube::runtime::watcher;
 use kube::{Api, Client};
+use tidemark_resource::bounded::Bounded;
+use tidemark_resource::topic::Topic;
 
 use super::ClusterSettings;
 use crate::api_error::is_forbidden;
 use crate::api_server::unlisted::{Unlisted, UnlistedNamespaces};
-use crate::resource::bounded::Bounded;
-use crate::resource::topic::Topic;
 
 type TopicChange = Result<watcher::Event<Bounded<Topic>>, watcher::Error>;
 

@@ -9,11 +9,11 @@ use backon::BackoffBuilder as _;
 use kube::runtime::watcher::Event;
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, OwnedTopic, Owner};
 use tidemark_core::storage::Backend;
+use tidemark_resource::topic::Topic;
 
 use super::Context;
 use crate::backoff::doubling;
 use crate::reconcile::{Existence, Owners as _};
-use crate::resource::topic::Topic;
 
 /// Between two lists, so that many deletions share one.
 const PAUSE: Duration = Duration::from_millis(500);

@@ -11,20 +11,20 @@ use thiserror::Error;
 use tidemark_core::contract::{NotApplied, Owner};
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::Backend;
+use tidemark_resource::MANAGER;
+use tidemark_resource::bounded::Bounded;
+use tidemark_resource::conditions::READY;
+use tidemark_resource::kafka_cluster::KafkaCluster;
+use tidemark_resource::manifest::Key;
+use tidemark_resource::topic::{API_VERSION, Topic};
 
 use super::Context;
 use super::work_queue::Lane;
 use crate::api_error;
 use crate::api_server::unlisted::Unlisted;
-use crate::cluster::Declaration;
+use crate::cluster::TopicClaim;
 use crate::plan::{DELAY_LABEL, may_be_delayed};
 use crate::reconcile::{Existence, Owners, Removal};
-use crate::resource::MANAGER;
-use crate::resource::bounded::Bounded;
-use crate::resource::conditions::READY;
-use crate::resource::kafka_cluster::KafkaCluster;
-use crate::resource::manifest::Key;
-use crate::resource::topic::{API_VERSION, Topic};
 
 /// With more waiting Topics than a Kafka cluster lowers at a time, the source counts as backlogged.
 const MAX_BACKLOG: usize = 200;
@@ -149,7 +149,7 @@ impl<S: Backend> Context<S> {
     ) -> Successor {
         let mut found = Successor::None;
         for other in others {
-            let name = crate::resource::owner(&**other).qualified_name();
+            let name = tidemark_resource::owner(&**other).qualified_name();
             let is_deleted = other.metadata.deletion_timestamp.is_some();
             match (
                 self.clusters
@@ -157,11 +157,11 @@ impl<S: Backend> Context<S> {
                     .await,
                 is_deleted,
             ) {
-                (Declaration::Same, false) => return Successor::Declares(name),
-                (Declaration::Possible(why), false) => {
+                (TopicClaim::Same, false) => return Successor::Declares(name),
+                (TopicClaim::Possible(why), false) => {
                     found = Successor::MayDeclare(format!("Topic {name} may declare the topic, but {why}"));
                 }
-                (Declaration::Same, true) if matches!(found, Successor::None) => {
+                (TopicClaim::Same, true) if matches!(found, Successor::None) => {
                     found = Successor::IsDeleted(name)
                 }
                 _ => {}
@@ -258,7 +258,7 @@ impl<S: Backend> Context<S> {
         });
         if let Some(heir) = heir.filter(|heir| heir.metadata.deletion_timestamp.is_none()) {
             return Ok(Successor::Declares(
-                crate::resource::owner(&**heir).qualified_name(),
+                tidemark_resource::owner(&**heir).qualified_name(),
             ));
         }
         Ok(self.successor(&others, topic.cluster().as_ref(), owner).await)

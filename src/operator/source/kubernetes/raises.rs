@@ -9,15 +9,15 @@ use kube::core::NamespaceResourceScope;
 use kube::{Client, Resource, ResourceExt as _};
 use parking_lot::Mutex;
 use tidemark_core::storage::Storage;
+use tidemark_resource::bounded::{Bounded, Readable};
+use tidemark_resource::kafka_cluster::KafkaCluster;
+use tidemark_resource::owner;
+use tidemark_resource::topic::Topic;
 
 use super::ClusterSettings;
 use crate::api_error;
 use crate::cluster::{Shared, raises};
 use crate::reconcile::suspension;
-use crate::resource::bounded::{Bounded, Readable};
-use crate::resource::kafka_cluster::KafkaCluster;
-use crate::resource::owner;
-use crate::resource::topic::Topic;
 use crate::strimzi::guards::Guards;
 
 /// The resources are listed this often. An upgrade that includes the CRDs takes less, and so ends no clamp.

@@ -6,6 +6,8 @@ use kube::runtime::reflector::ObjectRef;
 use tidemark_core::contract::ValueSource;
 use tidemark_core::keys::effects::only_raises;
 use tidemark_core::storage::Backend;
+use tidemark_resource::topic::Topic;
+use tidemark_resource::{desired, owner};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 use tracing::Instrument as _;
@@ -13,8 +15,6 @@ use tracing::Instrument as _;
 use super::work_queue::{Lane, Priority};
 use super::{Context, reconcile};
 use crate::cluster::TopicBackend;
-use crate::resource::topic::Topic;
-use crate::resource::{desired, owner};
 
 /// Reconciles the Topics that are `woken` or due, until the context stops. Reconciliations that have begun are then
 /// finished; they are aborted if this future is dropped.

@@ -7,10 +7,9 @@ use kube::runtime::reflector::{ObjectRef, Store};
 use kube::runtime::watcher;
 use parking_lot::Mutex;
 use tidemark_core::reason::Reason;
-
-use crate::resource::conditions::READY;
-use crate::resource::status::Condition;
-use crate::resource::topic::Topic;
+use tidemark_resource::conditions::READY;
+use tidemark_resource::status::Condition;
+use tidemark_resource::topic::Topic;
 
 /// Indexes over the stores of the watches. They may still name deleted Topics, which no lookup returns.
 #[derive(Default)]

@@ -7,15 +7,15 @@ use kube::runtime::reflector::{self, ObjectRef, Store};
 use kube::runtime::{WatchStreamExt as _, watcher};
 use kube::{Api, Client, Resource, ResourceExt as _};
 use serde::Serialize;
+use tidemark_resource::bounded::Bounded;
+use tidemark_resource::kafka_cluster::KafkaCluster;
+use tidemark_resource::topic::Topic;
 
 use super::definitions::DefinitionCheck;
 use super::{ClusterSettings, namespace_watch};
 use crate::api_error;
 use crate::api_server::unlisted::UnlistedNamespaces;
 use crate::cluster::KafkaClusters;
-use crate::resource::bounded::Bounded;
-use crate::resource::kafka_cluster::KafkaCluster;
-use crate::resource::topic::Topic;
 use crate::source::watch_backoff::WatchBackoff;
 
 pub(super) struct Watches<'a> {

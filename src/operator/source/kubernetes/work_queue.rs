@@ -6,10 +6,9 @@ use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
 use kube::runtime::reflector::ObjectRef;
+use tidemark_resource::manifest::Key;
+use tidemark_resource::topic::Topic;
 use tokio::time::Instant;
-
-use crate::resource::manifest::Key;
-use crate::resource::topic::Topic;
 
 /// Topics of one Kafka cluster that are reconciled at a time.
 const MAX_CONCURRENT_ON_CLUSTER: usize = 32;

@@ -7,11 +7,11 @@ use kube::ResourceExt as _;
 use parking_lot::Mutex;
 use tidemark_core::contract::{EngineEvent, EventKind, NotApplied};
 use tidemark_core::reason::Reason;
+use tidemark_resource::kafka_cluster::KafkaCluster;
+use tidemark_resource::strimzi::kafka_topic::CLUSTER_LABEL;
+use tidemark_resource::strimzi::spec::KafkaTopicScope;
 
 use super::writer::{KafkaTopicWriter, reference};
-use crate::resource::kafka_cluster::KafkaCluster;
-use crate::resource::kafka_topic::CLUSTER_LABEL;
-use crate::resource::strimzi_spec::KafkaTopicScope;
 use crate::strimzi::api;
 use crate::strimzi::listed::ListedKafkaTopics;
 use crate::strimzi::watch::{KafkaTopicWatches, KafkaTopics};

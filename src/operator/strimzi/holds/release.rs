@@ -8,12 +8,12 @@ use kube::api::DynamicObject;
 use parking_lot::Mutex;
 use tidemark_core::contract::Verdict;
 use tidemark_core::telemetry::clock::Clock;
+use tidemark_resource::strimzi::hold::{self, HELD, VERDICT};
+use tidemark_resource::strimzi::kafka_topic::StrimziTopic;
+use tidemark_resource::strimzi::spec::StrimziEffect;
 
 use super::writer::{KafkaTopicWriter, concurrently};
 use crate::events::TopicEvent;
-use crate::resource::hold::{self, HELD, VERDICT};
-use crate::resource::kafka_topic::StrimziTopic;
-use crate::resource::strimzi_spec::StrimziEffect;
 use crate::strimzi::listed::{ListedKafkaTopics, is_held};
 use crate::strimzi::live_topics::{ClusterAccess, LiveTopics};
 use crate::strimzi::{check, review};

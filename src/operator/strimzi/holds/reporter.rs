@@ -7,11 +7,11 @@ use kube::ResourceExt as _;
 use kube::api::DynamicObject;
 use tidemark_core::decision::shorter_min_age;
 use tidemark_core::remembered::Remembered;
+use tidemark_resource::strimzi::is_managed;
 
 use super::writer::{KafkaTopicWriter, concurrently};
 use crate::backend::kafka::WatchedTopic;
 use crate::events;
-use crate::resource::strimzi::is_managed;
 use crate::strimzi::listed::ListedKafkaTopics;
 use crate::strimzi::live_topics::{ClusterAccess, GuardedCluster};
 use crate::strimzi::reports;

@@ -9,10 +9,10 @@ use kube::api::DynamicObject;
 use tidemark_core::contract::NotApplied;
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::Clock;
+use tidemark_resource::strimzi::hold;
+use tidemark_resource::strimzi::kafka_topic::StrimziTopic;
 
 use super::writer::{KafkaTopicWriter, concurrently};
-use crate::resource::hold;
-use crate::resource::kafka_topic::StrimziTopic;
 use crate::strimzi::listed::{ListedKafkaTopics, observed_generation};
 use crate::strimzi::live_topics::{ClusterAccess, LiveTopics};
 use crate::strimzi::{check, review};

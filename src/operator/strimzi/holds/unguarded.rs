@@ -1,14 +1,14 @@
 //! Tidies up the KafkaTopics that no KafkaCluster guards any more.
 use std::sync::Arc;
 
+use tidemark_resource::strimzi::hold;
+use tidemark_resource::strimzi::spec::KafkaTopicScope;
 use tokio::sync::watch;
 
 use super::writer::KafkaTopicWriter;
 use crate::api_error;
 use crate::backend::kafka::{POLL_INTERVAL, TrimAndMaxAge};
 use crate::events::TopicEvent;
-use crate::resource::hold;
-use crate::resource::strimzi_spec::KafkaTopicScope;
 use crate::strimzi::guards::Guards;
 use crate::strimzi::listed::is_held;
 use crate::strimzi::{api, reports};

@@ -4,13 +4,13 @@ use k8s_openapi::api::core::v1::ObjectReference;
 use kube::api::{DynamicObject, Patch};
 use kube::{Client, ResourceExt as _};
 use serde_json::{Value, json};
+use tidemark_resource::patch_params;
+use tidemark_resource::strimzi::hold::{Annotations, HOLD_ANNOTATIONS};
 
 use crate::api_error;
 use crate::api_server::publisher::EventPublisher;
 use crate::events::TopicEvent;
 use crate::metrics::OperatorMetrics;
-use crate::resource::hold::{Annotations, HOLD_ANNOTATIONS};
-use crate::resource::patch_params;
 use crate::strimzi::api;
 use crate::strimzi::reports::StatusEdit;
 

@@ -10,7 +10,7 @@ use tidemark_core::storage::{Backend, Storage};
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_operator::reconcile::due_deletions::{DeletionBlocker, request_due};
 use tidemark_operator::reconcile::{Existence, Finalizer, Owners, Reconciler, Reconciliation, Removal};
-use tidemark_operator::resource::topic::{FINALIZER, PAUSED_ANNOTATION, Topic};
+use tidemark_resource::topic::{FINALIZER, PAUSED_ANNOTATION, Topic};
 
 use super::TOPIC;
 use super::manifest::Manifest;

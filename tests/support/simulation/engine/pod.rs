@@ -6,7 +6,7 @@ use tidemark_core::contract::{EngineEvent, ObservedTopic};
 use tidemark_core::storage::Storage as _;
 use tidemark_core::telemetry::clock::Clock as _;
 use tidemark_log::open_log::Durability;
-use tidemark_operator::resource::topic::Topic;
+use tidemark_resource::topic::Topic;
 
 use super::manifest::Manifest;
 use super::operator::Resource;

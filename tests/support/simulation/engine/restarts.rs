@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use tidemark_core::contract::InForce;
 use tidemark_core::reason::Reason;
-use tidemark_operator::resource::conditions::TRIM_ACTIVE;
+use tidemark_resource::conditions::TRIM_ACTIVE;
 
 use super::history::History;
 use crate::ledger::{Breach, Violation};

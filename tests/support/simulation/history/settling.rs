@@ -1,6 +1,6 @@
 //! The end of a history: the faults end, every reader catches up, and what is declared has to come about.
 use tidemark_core::contract::OnLoss;
-use tidemark_log::fs::checkpoints::format_id;
+use tidemark_core::names::format_id;
 use tokio::time::sleep_until;
 
 use super::absences::WayOut;

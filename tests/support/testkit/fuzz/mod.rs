@@ -33,10 +33,10 @@ use tidemark_log::record::records::{OpenBatch, RecordWriter};
 use tidemark_log::record::validate::AppendRules;
 use tidemark_log::record::{batch, compression, records, validate};
 use tidemark_log::store::{Batch, Store, Table};
-use tidemark_operator::resource::{desired, manifest};
 use tidemark_protocol::byte_reader::ByteReader;
 use tidemark_protocol::codec::CallError;
 use tidemark_protocol::frame;
+use tidemark_resource::{desired, manifest};
 
 use crate::manual_clock::ManualClock;
 
@@ -188,7 +188,10 @@ pub fn side_files(bytes: &[u8]) {
             assert_eq!(again.as_ref(), Ok(&offsets));
         }
         if let Ok(id) = checkpoints::parse_topic_id(text) {
-            assert_eq!(checkpoints::parse_id(&checkpoints::format_id(id)), Ok(id));
+            assert_eq!(
+                tidemark_core::names::parse_id(&checkpoints::format_id(id)),
+                Ok(id)
+            );
         }
         if let Ok(epochs) = LeaderEpochs::parse(text) {
             let _ = epochs.end_offset_for(i32::MAX, i64::MAX);

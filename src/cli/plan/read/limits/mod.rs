@@ -10,7 +10,7 @@ use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
 use std::hash::Hash;
 
 use tidemark_core::units;
-use tidemark_operator::resource::document::fingerprint;
+use tidemark_resource::manifest::document::fingerprint;
 
 use super::manifests::{DeploymentId, Read};
 use super::terraform::document::COMMAND;

@@ -1,8 +1,8 @@
 //! Finds the limits in a text, by its keys and its indentation.
 use std::collections::HashMap;
 
-use tidemark_core::telemetry::text::truncated;
-use tidemark_operator::resource::document::{Node, Value, fingerprint};
+use tidemark_core::text::truncated;
+use tidemark_resource::manifest::document::{Node, Value, fingerprint};
 
 use super::{LimitSubject, Statement, WrittenLimit, WrittenLimits};
 use crate::plan::read::mentions::keys::{KeyContext, words};

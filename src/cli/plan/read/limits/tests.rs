@@ -1,4 +1,4 @@
-use tidemark_operator::resource::document::documents;
+use tidemark_resource::manifest::document::documents;
 
 use super::*;
 

@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 use tidemark_net::text::decode;
-use tidemark_operator::resource::contents::{self, ManifestEntry, Meaning, ReadOptions, TopicKind};
-use tidemark_operator::resource::manifest::MOST_BYTES;
-use tidemark_operator::resource::{document, kustomization, skipped};
 use tidemark_operator::source::directory::{file_contents, scan};
+use tidemark_resource::manifest::MOST_BYTES;
+use tidemark_resource::manifest::contents::{self, ManifestEntry, Meaning, ReadOptions, TopicKind};
+use tidemark_resource::manifest::{document, kustomization, skipped};
 
 use super::unchecked;
 use super::unjudged::{FileNames, Unjudged};

@@ -3,9 +3,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use tidemark_core::telemetry::text::{self, shell_word};
-use tidemark_operator::resource::contents::{self, ManifestEntry, Meaning, ReadOptions, TopicKind};
+use tidemark_core::text::{self, shell_word};
 use tidemark_operator::source::directory::scan;
+use tidemark_resource::manifest::contents::{self, ManifestEntry, Meaning, ReadOptions, TopicKind};
 
 use super::files::{self, FileRole, SourceFile};
 use super::overlay::{LoadRestrictor, Overlay, RenderObstacle, folder, identity};

@@ -3,14 +3,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use tidemark_core::contract::DesiredTopic;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_operator::preview;
-use tidemark_operator::resource::contents::{self, ManifestEntry, Meaning, ReadOptions, TopicKind};
-use tidemark_operator::resource::desired;
-use tidemark_operator::resource::manifest::ValidationError;
-use tidemark_operator::resource::skipped::{Skipped, SkippedKind, Subject};
-use tidemark_operator::resource::target::Target;
 use tidemark_operator::source::directory::scan::Key;
+use tidemark_resource::desired;
+use tidemark_resource::manifest::ValidationError;
+use tidemark_resource::manifest::contents::{self, ManifestEntry, Meaning, ReadOptions, TopicKind};
+use tidemark_resource::manifest::skipped::{Skipped, SkippedKind, Subject};
+use tidemark_resource::target::Target;
 
 use self::files::{FileRole, PlanSource, SourceFile};
 use self::kustomize::{Kustomizations, Rendering};

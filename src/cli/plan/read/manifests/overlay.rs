@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
 
 use clap::ValueEnum;
-use tidemark_core::telemetry::text::shortened;
-use tidemark_operator::resource::document::{self, Node};
-use tidemark_operator::resource::kustomization::FILE_NAMES;
+use tidemark_core::text::shortened;
 use tidemark_operator::source::directory::scan;
+use tidemark_resource::manifest::document::{self, Node};
+use tidemark_resource::manifest::kustomization::FILE_NAMES;
 
 /// Fields whose values kustomize never loads, so a URL in them is only text. In lower case, as it compares them.
 const DATA_FIELDS: [&str; 9] = [

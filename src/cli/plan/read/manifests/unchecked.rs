@@ -1,10 +1,10 @@
 //! What may change topics without being the manifest of one: programs, values, and resources that deploy others.
 use std::path::Path;
 
-use tidemark_core::telemetry::text::{escaped, shell_word, shortened};
-use tidemark_operator::resource::document::{self, Node, Value};
-use tidemark_operator::resource::skipped::Subject;
+use tidemark_core::text::{escaped, shell_word, shortened};
 use tidemark_operator::source::directory::scan;
+use tidemark_resource::manifest::document::{self, Node, Value};
+use tidemark_resource::manifest::skipped::Subject;
 
 use crate::plan::input::PlanNote;
 use crate::plan::read::terraform::document as terraform;

@@ -3,12 +3,12 @@ use std::path::Path;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use tidemark_core::telemetry::text::shortened;
+use tidemark_core::text::shortened;
 use tidemark_net::text::decode;
-use tidemark_operator::resource::cluster_manifest::ClusterManifest;
-use tidemark_operator::resource::document::{self, Node, Value, fingerprint};
-use tidemark_operator::resource::skipped::Subject;
 use tidemark_operator::source::directory::scan;
+use tidemark_resource::cluster_manifest::ClusterManifest;
+use tidemark_resource::manifest::document::{self, Node, Value, fingerprint};
+use tidemark_resource::manifest::skipped::Subject;
 
 use super::unchecked::{self, Relevance, SkippedManifest, THE_DOCUMENT, THE_FILE};
 use crate::plan::read::containers::Container;

@@ -2,9 +2,9 @@
 //!
 //! Each find has a fingerprint of its place and value, so that two versions can be compared. The value itself is
 //! not kept: it may be a secret.
-use tidemark_core::telemetry::text::shortened;
-use tidemark_operator::resource::document::{Node, Value, fingerprint};
-use tidemark_operator::resource::skipped::CHECK_DEFAULTS;
+use tidemark_core::text::shortened;
+use tidemark_resource::manifest::document::{Node, Value, fingerprint};
+use tidemark_resource::manifest::skipped::CHECK_DEFAULTS;
 
 use crate::plan::defaults::is_guarded_default;
 
@@ -319,7 +319,7 @@ fn is_indirect(text: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use tidemark_operator::resource::document::documents;
+    use tidemark_resource::manifest::document::documents;
 
     use super::*;
 

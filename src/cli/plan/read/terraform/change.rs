@@ -6,11 +6,11 @@ use serde_json::Value;
 use tidemark_core::contract::{DeletionPolicy, DesiredTopic};
 use tidemark_core::keys::effects::{KeyEffect, effect};
 use tidemark_core::settings::Overrides;
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 use tidemark_operator::backend::kafka::manifests::default_readers;
 use tidemark_operator::preview;
-use tidemark_operator::resource::target::Target;
-use tidemark_operator::resource::topic::{Topic, TopicSpec};
+use tidemark_resource::target::Target;
+use tidemark_resource::topic::{Topic, TopicSpec};
 
 use super::document::{ResourceChange, has_true, parsed};
 use super::error::ChangeError;

@@ -3,7 +3,7 @@
 //! The plan does not have its address, so the user selects. Attributes may be secret, and are never printed.
 use std::collections::BTreeMap;
 
-use tidemark_core::telemetry::text;
+use tidemark_core::text;
 
 use super::change::{TerraformAction, TerraformChange};
 use crate::plan::declared::ManifestError;

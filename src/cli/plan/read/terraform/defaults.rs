@@ -2,9 +2,9 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
-use tidemark_core::telemetry::text;
-use tidemark_operator::resource::document::Node;
-use tidemark_operator::resource::kafka_topic::CLUSTER_LABEL;
+use tidemark_core::text;
+use tidemark_resource::manifest::document::Node;
+use tidemark_resource::strimzi::kafka_topic::CLUSTER_LABEL;
 
 use super::change::TerraformAction;
 use super::document::{ResourceChange, has_true};

@@ -8,8 +8,8 @@ use serde::de::IgnoredAny;
 use serde_json::Value;
 use serde_json::error::Category;
 use serde_json::value::RawValue;
-use tidemark_core::telemetry::text;
-use tidemark_operator::resource::document::Node;
+use tidemark_core::text;
+use tidemark_resource::manifest::document::Node;
 
 use super::error::{DocumentError, JsonFlaw};
 use crate::plan::read::mentions;

@@ -3,7 +3,7 @@ use std::io;
 
 use thiserror::Error;
 use tidemark_core::names::InvalidName;
-use tidemark_operator::resource::manifest::ValidationError;
+use tidemark_resource::manifest::ValidationError;
 
 use super::document::COMMAND;
 

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 use serde_json::value::RawValue;
 use tidemark_core::contract::DeletionPolicy;
-use tidemark_core::telemetry::text;
-use tidemark_operator::resource::cluster_manifest::ClusterManifest;
-use tidemark_operator::resource::contents::ReadOptions;
-use tidemark_operator::resource::document::{self, Node};
-use tidemark_operator::resource::manifest::ValidationError;
+use tidemark_core::text;
+use tidemark_resource::cluster_manifest::ClusterManifest;
+use tidemark_resource::manifest::ValidationError;
+use tidemark_resource::manifest::contents::ReadOptions;
+use tidemark_resource::manifest::document::{self, Node};
 
 use super::change::{IS_REPLACED, TerraformAction};
 use super::document::{MAX_RESOURCE_BYTES, ResourceChange, has_true, parsed};

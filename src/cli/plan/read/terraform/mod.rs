@@ -3,9 +3,9 @@
 use std::collections::{HashMap, HashSet};
 
 use tidemark_core::contract::Outcome;
-use tidemark_core::telemetry::text;
-use tidemark_operator::resource::cluster_manifest::CLUSTER_KIND;
-use tidemark_operator::resource::contents::ReadOptions;
+use tidemark_core::text;
+use tidemark_resource::cluster_manifest::CLUSTER_KIND;
+use tidemark_resource::manifest::contents::ReadOptions;
 
 use self::change::{IS_REPLACED, TerraformAction, TerraformChange};
 use self::document::PlanDocument;

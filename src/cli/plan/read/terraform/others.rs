@@ -3,8 +3,8 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 use serde_json::value::RawValue;
-use tidemark_operator::resource::document::Node;
-use tidemark_operator::resource::skipped::CHECK_DEFAULTS;
+use tidemark_resource::manifest::document::Node;
+use tidemark_resource::manifest::skipped::CHECK_DEFAULTS;
 
 use super::change::TerraformAction;
 use super::document::{MAX_RESOURCE_BYTES, ResourceChange, ResourceFacts, has_true};

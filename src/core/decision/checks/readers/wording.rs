@@ -7,7 +7,7 @@ use crate::decision::{Action, Alteration, Facts, ReaderFacts, Unchecked};
 use crate::keys::effects::effect;
 use crate::reason::Reason;
 use crate::retention::{AtRisk, Impact, Reading, STOPPED_MARGIN_MS, unread_records};
-use crate::telemetry::text;
+use crate::text;
 use crate::units::{HOUR_MS, MINUTE_MS, about_bytes, rounded_up, show_duration_ms};
 
 const ONLY_PASSING: &str = "only mirrors, throw-away groups or consumers without a group";

@@ -1,6 +1,6 @@
 //! Once the operator has settled, the engine has what the Topic declares, and the status says what is so.
 use tidemark_core::reason::Reason;
-use tidemark_operator::resource::conditions::{READY, RETENTION_APPLIED};
+use tidemark_resource::conditions::{READY, RETENTION_APPLIED};
 
 use super::changes::trim;
 use super::topic::pending_config;
