@@ -94,7 +94,7 @@ pub trait GroupCoordinator: Send + Sync + 'static {
     /// OffsetFetch for one group; without `topics`, everything the group committed.
     fn fetch_offsets(&self, version: i16, request: OffsetFetchRequestGroup) -> OffsetFetchResponseGroup;
 
-    /// The same with `require_stable`: an offset that a transaction may still change is an error (KIP-447).
+    /// OffsetFetch with `require_stable`: an offset that a transaction may still change is an error (KIP-447).
     fn fetch_stable_offsets(
         &self,
         version: i16,

@@ -21,7 +21,7 @@ pub(crate) const FREE_FRAME_BYTES: usize = 8 << 10;
 /// response.
 pub(crate) const CONNECTION_BYTES: usize = 40 << 10;
 
-/// The same where a listener has TLS or SASL: besides that, a record before and after decryption, and either
+/// What a connection may hold where a listener has TLS or SASL: besides that, a record before and after decryption, and either
 /// [`UNAUTHENTICATED_BYTES`] or the part of a response that is encrypted and not sent.
 pub(crate) const SECURED_CONNECTION_BYTES: usize = 160 << 10;
 
@@ -186,7 +186,7 @@ impl Limits {
         .fold(0, usize::saturating_add)
     }
 
-    /// The same limits with every budget made smaller in proportion, so that all of them together stay within
+    /// These limits with every budget made smaller in proportion, so that all of them together stay within
     /// `bytes`.
     #[must_use]
     pub fn within(mut self, bytes: usize) -> Self {
@@ -206,7 +206,7 @@ impl Limits {
         self
     }
 
-    /// The same limits for connections with TLS or SASL, of which fewer may fit within `bytes`.
+    /// These limits for connections with TLS or SASL, of which fewer may fit within `bytes`.
     #[must_use]
     pub fn secured_within(mut self, bytes: usize) -> Self {
         self.connection_bytes = SECURED_CONNECTION_BYTES;

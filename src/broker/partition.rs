@@ -20,7 +20,7 @@ pub struct OfflineLog {
 /// How to bring an offline log online.
 #[derive(Debug, Clone)]
 pub enum OpenRetry {
-    /// It never held a record.
+    /// The partition never held a record.
     Create,
     /// As after an unclean stop, because a failed attempt may have changed files.
     Recover {

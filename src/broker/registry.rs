@@ -179,7 +179,7 @@ impl<S: Send + Sync + 'static> ApiEntry<S> {
         }
     }
 
-    /// The same row for a broker, whose requests go on to the service that `service_of` returns.
+    /// This row for a broker, whose requests go on to the service that `service_of` returns.
     pub fn within<B: Send + Sync + 'static>(self, service_of: fn(&B) -> &Arc<S>) -> ApiEntry<B> {
         let handler = match self.handler {
             ApiHandler::Decoded(handler) => {

@@ -188,21 +188,21 @@ impl BoundConsole {
         })
     }
 
-    /// The same with these routes of the read-only API, behind the console's check of who asks.
+    /// This console with these routes of the read-only API, behind the console's check of who asks.
     #[must_use]
     pub(crate) fn with_api(mut self, routes: ApiRoutes) -> Self {
         self.extras.api = routes;
         self
     }
 
-    /// The same with the token that it asks for if it has none of its own. That of an engine is taken anyway.
+    /// This console with the token that it asks for if it has none of its own. That of an engine is taken anyway.
     #[must_use]
     pub(crate) fn with_control_token(mut self, token: Option<ControlToken>) -> Self {
         self.access.control_token = token;
         self
     }
 
-    /// The same with the invalid manifests of this directory, or of this file.
+    /// This console with the invalid manifests of this directory, or of this file.
     #[must_use]
     pub(crate) fn with_manifests(mut self, manifests: &Path, target: Target) -> Self {
         self.extras.manifests = Some(Arc::new(ManifestFolder::new(manifests, target)));
@@ -221,21 +221,21 @@ impl BoundConsole {
         })
     }
 
-    /// The same with the flags that its commands need to ask the main storage; without any they name a broker.
+    /// This console with the flags that its commands need to ask the main storage; without any they name a broker.
     #[must_use]
     pub(crate) fn with_plan_flags(mut self, flags: &str) -> Self {
         flags.clone_into(&mut self.extras.commands.flags);
         self
     }
 
-    /// The same with all that its commands begin with.
+    /// This console with all that its commands begin with.
     #[must_use]
     pub(crate) fn with_commands(mut self, commands: CommandWords) -> Self {
         self.extras.commands = commands;
         self
     }
 
-    /// The same with the statuses of an operator's Topics.
+    /// This console with the statuses of an operator's Topics.
     #[must_use]
     pub(crate) fn with_statuses(mut self, statuses: StatusSource) -> Self {
         self.extras.statuses = statuses;

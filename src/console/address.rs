@@ -46,7 +46,7 @@ impl PageAddress {
         self.get(key).parse().ok()
     }
 
-    /// The same page with one parameter changed.
+    /// This page with one parameter changed.
     pub fn with(&self, key: &str, value: &str) -> Self {
         let mut address = self.clone();
         match value {

@@ -6,7 +6,7 @@ use tidemark_core::units;
 /// How well a backend knows when a record goes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Precision {
-    /// It knows the segments.
+    /// The storage knows the segments.
     Exact,
     Bounds,
 }

@@ -16,7 +16,7 @@ use super::kept::PATIENCE;
 /// Where a console gets them.
 #[derive(Debug, Default)]
 pub enum StatusSource {
-    /// It knows only what the storage says.
+    /// The console knows only what the storage says.
     #[default]
     None,
     Directory(Arc<DirectoryStatuses>),

@@ -28,7 +28,7 @@ pub struct CommandWords {
 }
 
 impl CommandWords {
-    /// Those for a storage of this kind, which names the `address` of a broker if it is a Kafka cluster.
+    /// The words for a storage of this kind, which names the `address` of a broker if it is a Kafka cluster.
     pub(crate) fn on(mut self, kind: StorageKind, address: &str) -> Self {
         if kind == StorageKind::Kafka {
             self.engine_program = None;

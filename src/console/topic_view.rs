@@ -75,7 +75,7 @@ impl TopicView {
         self.storage.precision
     }
 
-    /// It is `None` for a topic that is newer than the survey.
+    /// The topic's survey is `None` for a topic that is newer than the survey.
     pub fn surveyed(&self) -> Option<&TopicSurvey> {
         self.storage.surveyed.survey.topic(&self.topic.name)
     }

@@ -16,7 +16,7 @@ macro_rules! full_volume_steps {
 
 /// What to do on a full volume. No step needs a write, because the engine refuses those.
 pub const FULL_VOLUME_STEPS: &str = full_volume_steps!("that `tidemark topics` shows");
-/// The same, for the view that lists those steps.
+/// What to do on a full volume, for the view that lists those steps.
 pub const FULL_VOLUME_STEPS_BELOW: &str = full_volume_steps!("below");
 
 /// The most that some partitions can take of a volume.
@@ -34,7 +34,7 @@ pub struct VolumeDemand {
 }
 
 impl VolumeDemand {
-    /// The same with one more partition.
+    /// This demand with one more partition.
     #[must_use]
     pub fn with_partition(mut self, limit_bytes: Option<i64>, segment_bytes: i64) -> Self {
         match limit_bytes {

@@ -5,6 +5,10 @@ pub mod defences;
 #[cfg(any(debug_assertions, feature = "failpoints"))]
 use std::sync::atomic::{AtomicU32, Ordering};
 
+// Cargo has no dependencies by profile, and would call this one unused.
+#[cfg(not(any(debug_assertions, feature = "failpoints")))]
+use fail as _;
+
 /// Passes the point `name`; what happens there is up to the test that has armed it.
 #[inline(always)]
 pub fn fail_point(_name: &str) {

@@ -59,7 +59,7 @@ impl GrowingLog<'_> {
             .saturating_add(self.arrivals(self.check_interval_ms))
     }
 
-    /// That of the steady state, or more while the segments of a busier time are still there.
+    /// The size of the steady state, or more while the segments of a busier time are still there.
     fn peak_by_age(&self, limit_ms: i64, now_ms: i64) -> i64 {
         let size_after = |ms: i64| {
             let cut_off_ms = now_ms.saturating_add(ms).saturating_sub(limit_ms);

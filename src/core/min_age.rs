@@ -53,7 +53,7 @@ pub fn below_min_age(min_age_ms: Option<i64>, retention_ms: Option<i64>) -> Opti
     Some(NotApplied::new(Reason::BelowMinAge, cut.to_string()))
 }
 
-/// The same for the first of so many `partitions` that does not, given the `value` of a setting on each. The message names
+/// Why the first of so many `partitions` does not keep its `minAge`, given the `value` of a setting on each. The message names
 /// the partition unless they are all alike.
 pub fn below_min_age_on<'a>(
     min_age_ms: Option<i64>,

@@ -155,7 +155,7 @@ reasons! {
     RaiseKept => Stalled, Blocked;
     /// The volume is read-only.
     ReadOnly => Stalled, Error;
-    /// It is unknown whether a reader would lose records.
+    /// Whether a reader would lose records is unknown.
     ReaderUnknown => Stalled, Blocked;
     /// On a Kafka cluster, a reader may be hidden.
     ReadersIncomplete => Stalled, Blocked;

@@ -213,7 +213,7 @@ pub struct GroupTimes {
     /// A time before its newest commit, in ms since 1970. Only release 0.6.0 writes it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub committed_after_ms: Option<i64>,
-    /// The same of a commit that has renewed its offsets. Offsets that go soon after it were deleted.
+    /// A time before a commit that has renewed its offsets. Offsets that go soon after it were deleted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub renewed_after_ms: Option<i64>,
     /// Whether it has a UUID for a name and has run more than once, so that it is no throw-away group.

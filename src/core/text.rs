@@ -48,7 +48,7 @@ pub fn escaped(text: &str) -> String {
     escaped
 }
 
-/// The same JSON with every character that is not printable written as `\uXXXX`. JSON itself requires that
+/// This JSON with every character that is not printable written as `\uXXXX`. JSON itself requires that
 /// only below U+0020.
 pub fn escaped_json(json: &str) -> String {
     let mut escaped = String::with_capacity(json.len());

@@ -92,7 +92,7 @@ impl BrokerClient {
         decode::<R>(response).map_err(|problem| self.invalid(api.name, problem))
     }
 
-    /// The same with the response as it came.
+    /// Sends a request, and returns the response as it came.
     pub async fn exchange<R: Request + Sync>(
         &self,
         connector: &Connector,

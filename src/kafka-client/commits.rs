@@ -59,9 +59,9 @@ macro_rules! commits_of {
 /// Which state of a coordinator answers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Consistency {
-    /// That at its high watermark, which after an election lies before commits that were acknowledged.
+    /// The state at its high watermark, which after an election lies before commits that were acknowledged.
     AsItIs,
-    /// That at the end of its log, once the high watermark is there (`require_stable`). A group fails while a
+    /// The state at the end of its log, once the high watermark is there (`require_stable`). A group fails while a
     /// transaction has a pending offset of it.
     Stable,
 }

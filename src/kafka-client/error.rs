@@ -244,7 +244,7 @@ impl ClusterError {
         )
     }
 
-    /// The same error; a denial gets the command that grants `acl`.
+    /// This error; a denial gets the command that grants `acl`.
     #[must_use]
     pub fn needing(self, acl: NeededAcl<'_>) -> Self {
         match self.code() {

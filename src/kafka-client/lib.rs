@@ -96,7 +96,7 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
         topics: Option<&BTreeSet<Arc<str>>>,
     ) -> impl Future<Output = Result<Answers<Arc<str>, TopicMetadata>, ClusterError>> + Send;
 
-    /// The same topics as `broker` has them, which may be as they were a while ago. A client that cannot choose
+    /// The topics as `broker` has them, which may be as they were a while ago. A client that cannot choose
     /// the broker answers with [`metadata`](Self::metadata).
     fn metadata_at(
         &self,
@@ -186,7 +186,7 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
         groups: &BTreeSet<Arc<str>>,
     ) -> impl Future<Output = Answers<Arc<str>, Positions>> + Send;
 
-    /// The same with the leader epochs that were committed.
+    /// Committed offsets with the leader epochs that were committed.
     fn commits(
         &self,
         groups: &BTreeSet<Arc<str>>,
@@ -200,7 +200,7 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
         }
     }
 
-    /// The same once each coordinator has the last commit (`require_stable`). A position with a pending offset of an
+    /// Committed offsets once each coordinator has the last commit (`require_stable`). A position with a pending offset of an
     /// open transaction is the error `UNSTABLE_OFFSET_COMMIT`.
     fn stable_commits(
         &self,
@@ -354,7 +354,7 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
         std::future::ready(unsupported(below.keys()))
     }
 
-    /// The same at the broker `leader`, whoever leads by now: another one may have a new topic of the same name. A
+    /// Deletes records at the broker `leader`, whoever leads by now: another one may have a new topic of the same name. A
     /// client that cannot choose the broker answers with [`delete_records`](Self::delete_records).
     #[allow(clippy::disallowed_methods, reason = "it passes a call on")]
     fn delete_records_at(
@@ -378,12 +378,12 @@ fn unsupported<'a, V>(partitions: impl Iterator<Item = &'a TopicPartition>) -> A
     failed_all(partitions.cloned(), &ErrorCode::UnsupportedVersion.into())
 }
 
-/// The same error for each key.
+/// One error for each key.
 fn failed_all<K: Ord, V>(keys: impl IntoIterator<Item = K>, error: &ClusterError) -> Answers<K, V> {
     keys.into_iter().map(|key| (key, Err(error.clone()))).collect()
 }
 
-/// The same answers with each value converted.
+/// These answers with each value converted.
 fn map_answers<K: Ord, V, W>(answers: Answers<K, V>, convert: impl Fn(V) -> W) -> Answers<K, W> {
     let converted = |(key, answer): (K, Result<V, _>)| (key, answer.map(&convert));
     answers.into_iter().map(converted).collect()

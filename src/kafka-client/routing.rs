@@ -106,7 +106,7 @@ impl Routing {
         self.send_as(broker, R::API, request).await
     }
 
-    /// The same with other versions or another limit than usual.
+    /// Sends a request with other versions or another limit than usual.
     pub async fn send_as<R: TypedRequest>(
         &self,
         broker: &BrokerClient,
@@ -487,7 +487,7 @@ impl Routing {
 /// Why one broker was not reached.
 struct FailedAttempt {
     error: ClusterError,
-    /// It is a bootstrap address, which the user knows.
+    /// The address is a bootstrap address, which the user knows.
     is_seed: bool,
 }
 

@@ -175,7 +175,7 @@ pub struct ReplicaOnDisk {
     pub partition: TopicPartition,
     /// Bytes of its segments, without indexes.
     pub bytes: i64,
-    /// It is being copied to this directory from another one of the same broker, and will replace that.
+    /// The replica is being copied to this directory from another one of the same broker, and will replace that.
     pub future: bool,
 }
 

@@ -43,7 +43,7 @@ fn until(error: &ClusterError) -> String {
 }
 
 impl PlanError {
-    /// The same as a doubt that blocks one topic, if the cluster answers and the trouble is that topic's alone.
+    /// This error as a doubt that blocks one topic, if the cluster answers and the trouble is that topic's alone.
     pub(crate) fn unknown_fact(&self) -> Option<UnknownFact> {
         let (reason, why) = match self {
             Self::ReplicaUnreachable { .. } => (Reason::ReplicaOffline, self.to_string()),

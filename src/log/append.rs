@@ -20,7 +20,7 @@ pub struct Appended {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DiskWait {
     Allowed,
-    /// It fails with [`AppendError::WouldBlock`] instead.
+    /// The append fails with [`AppendError::WouldBlock`] instead.
     Refused,
 }
 

@@ -134,7 +134,7 @@ pub fn skip_lost_directory(files: &dyn Files, directory: &Path, known_end: i64) 
 /// The records that a log had acknowledged without a flush when it last stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Unflushed {
-    /// It acknowledged none so.
+    /// The log acknowledged none so.
     None,
     /// They are in the same page cache.
     Kept,

@@ -8,7 +8,7 @@ pub fn decode(bytes: &[u8]) -> Cow<'_, str> {
     UTF_8.decode(bytes).0
 }
 
-/// The same for Java's properties, which are Latin-1 unless they have a mark.
+/// Reads Java's properties, which are Latin-1 unless they have a byte order mark.
 pub fn decode_java_properties(bytes: &[u8]) -> Cow<'_, str> {
     // `WINDOWS_1252.decode` would change the bytes 0x80 to 0x9F, and with them a password such as `Ü` in UTF-8.
     match Encoding::for_bom(bytes) {

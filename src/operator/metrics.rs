@@ -20,7 +20,7 @@ use tidemark_resource::topic::Topic;
 /// Label `result`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct ResultLabel {
-    /// That of a [`Reconciliation`](super::reconcile::Reconciliation::result), or `safe`, `warned`, `denied`,
+    /// The result of a [`Reconciliation`](super::reconcile::Reconciliation::result), or `safe`, `warned`, `denied`,
     /// `unchecked` of a change that an API server asked about.
     pub result: Fixed,
 }

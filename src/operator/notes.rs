@@ -38,7 +38,7 @@ pub(crate) fn of_acceptance(topic: &Topic, found: &ObservedTopic, desired: &Desi
     edit.map_or_default(|edit| of_blocked(&AcceptedLoss::of_declared(desired), topic, found, &edit.verdict))
 }
 
-/// The same of a change with this verdict.
+/// The notes on how to accept the loss of a change with this verdict.
 fn of_blocked(acceptance: &AcceptedLoss, topic: &Topic, found: &ObservedTopic, verdict: &Verdict) -> String {
     let spent = &found.acceptances.spent;
     let misfit = acceptance

@@ -16,9 +16,9 @@ use crate::plan::{PAUSED_MESSAGE, continues_repair};
 /// A change of a Topic.
 #[derive(Debug, Clone, Copy)]
 pub enum ManifestChange<'a> {
-    /// It is declared like this, and asks for this state.
+    /// The Topic is declared like this, and asks for this state.
     Declared(&'a Topic, &'a DesiredTopic),
-    /// It is deleted, and its deletion policy applies.
+    /// The Topic is deleted, and its deletion policy applies.
     Deleted(&'a Topic),
 }
 

@@ -83,7 +83,7 @@ impl<'a> ByteReader<'a> {
         Self::limited(bytes, flexible, MAX_ELEMENTS)
     }
 
-    /// The same with another limit of elements.
+    /// A reader with another limit of elements.
     pub fn limited(bytes: &'a [u8], flexible: bool, limit: usize) -> Self {
         Self {
             bytes,

@@ -226,7 +226,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         self.send_as(R::KEY, version, request).await
     }
 
-    /// The same as a request of API `key`.
+    /// Sends `request` as a request of API `key`.
     ///
     /// # Errors
     /// When the connection fails.

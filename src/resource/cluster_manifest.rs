@@ -27,7 +27,7 @@ pub struct ClusterManifest {
     /// Without the fields of its connection.
     pub cluster: Result<KafkaCluster, Vec<ValidationError>>,
     pub fingerprint: u64,
-    /// That of the fields whose effect no plan can check, such as the brokers and the mode.
+    /// The fingerprint of the fields whose effect no plan can check, such as the brokers and the mode.
     pub unchecked_fingerprint: u64,
 }
 

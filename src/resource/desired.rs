@@ -413,7 +413,7 @@ pub fn readers_policy(spec: &Readers) -> Result<ReadersPolicy, Vec<Violation>> {
     errors.into_result(policy).map_err(Violations::into_list)
 }
 
-/// The same with `spec.minAge`.
+/// The policy of a spec's readers, with `spec.minAge`.
 ///
 /// # Errors
 /// Every field that is out of its range.

@@ -82,7 +82,7 @@ fn has(object: &str, key: &str) -> String {
     format!("{object}[?'{key}'].hasValue()")
 }
 
-/// That `new` has no more keys besides the `known` ones than `old`, which is there if `stored`.
+/// The rule that `new` has no more keys besides the `known` ones than `old`, which is there if `stored`.
 fn gains_none_but(known: &[&str], new: &str, stored: &str, old: &str) -> String {
     let present: Vec<String> = known
         .iter()

@@ -64,7 +64,7 @@ impl ValidationError {
 pub enum ManifestState {
     /// Its file no longer has it.
     Missing,
-    /// It cannot have its name. It may be valid, and wait for another file to give the name up.
+    /// The manifest cannot have its name. It may be valid, and wait for another file to give the name up.
     NotApplied,
     Invalid,
 }

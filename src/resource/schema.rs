@@ -437,7 +437,7 @@ pub(super) fn whole_number(unit: Unit, (min, max): (i64, i64)) -> Map<String, Va
 /// The longest text of a number with its unit.
 const MAX_NUMBER_LENGTH: usize = 24;
 
-/// That the text is digits without a leading zero and at most one unit; or, where negative numbers mean
+/// The rule that the text is digits without a leading zero and at most one unit; or, where negative numbers mean
 /// something, a minus and digits.
 fn form_rule(units: &[(&str, i64)], min: i64) -> String {
     let ends = |length: usize| {

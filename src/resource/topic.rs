@@ -316,7 +316,7 @@ pub struct IgnoredGroup {
 pub struct ReaderDeclaration {
     /// Name of the reader in messages.
     pub name: String,
-    /// It has read every record that is older than this; -1 if it reads the topic from the start at each restart.
+    /// The reader has read every record that is older than this; -1 if it reads the topic from the start at each restart.
     pub behind_at_most: ConfigValue,
 }
 
@@ -343,7 +343,7 @@ impl Topic {
         Some((namespace, reference.name.clone()))
     }
 
-    /// The same with `defaults` under its `spec.readers`, for a check; never to be written back.
+    /// This Topic with `defaults` under its `spec.readers`, for a check; never to be written back.
     #[must_use]
     pub fn with_reader_defaults(mut self, defaults: &Readers) -> Self {
         if *defaults != Readers::default() {

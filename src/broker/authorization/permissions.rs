@@ -22,7 +22,7 @@ const CLUSTER_OPERATIONS: i32 = 0b1_1111_1010_0000;
 pub struct GroupTopics {
     /// Its members subscribe to these.
     pub subscribed: BTreeSet<String>,
-    /// It has positions on these, or did subscribe to them.
+    /// The group has positions on these, or did subscribe to them.
     pub positioned: BTreeSet<Arc<str>>,
 }
 

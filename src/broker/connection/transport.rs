@@ -38,7 +38,7 @@ impl Transport {
         }
     }
 
-    /// The same for a wait for the disk. A client that has only closed its own direction may still want its answers, and
+    /// Waits for the disk, unless the peer is gone. A client that has only closed its own direction may still want its answers, and
     /// gets them unless the disk stalls.
     pub(crate) async fn unless_gone<T>(&mut self, work: impl Future<Output = T>) -> Result<T, CloseReason> {
         let gone = async {

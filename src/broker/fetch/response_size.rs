@@ -30,7 +30,7 @@ const MOST_HEADERS: usize = 16;
 #[derive(Debug, Default)]
 pub(crate) struct FetchPace {
     answered: Option<Instant>,
-    /// It includes a round trip, also through a proxy.
+    /// The pause includes a round trip, also through a proxy.
     shortest_pause: Option<Duration>,
 }
 

@@ -81,7 +81,7 @@ impl Group {
         }
     }
 
-    /// It has no member, and no member id is given out.
+    /// The group has no member, and no member id is given out.
     pub(super) fn is_unused(&self) -> bool {
         match self {
             Self::Classic(group) => group.is_unused(),

@@ -351,7 +351,7 @@ impl Harness {
         self.expire_but(&[]);
     }
 
-    /// The same with groups that topics require.
+    /// Lets time pass, while topics require these groups.
     pub fn expire_but(&mut self, required: &[(&str, &str)]) {
         let required = required
             .iter()

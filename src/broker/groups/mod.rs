@@ -172,7 +172,7 @@ impl Groups {
         durable
     }
 
-    /// The same comparison once, for logs that were recovered while the engine runs.
+    /// Compares every position with the end of its log once, for logs that were recovered while the engine runs.
     pub fn mark_beyond_end(&self, log_ends: &dyn LogEnds) -> Durable {
         let log_end = |topic: &str, partition| log_ends.log_end(topic, partition);
         let step = self

@@ -31,7 +31,7 @@ pub struct CommittedOffset {
     pub expire_ms: Option<i64>,
     /// Id of the topic at commit: a commit does not apply to a later topic of the same name.
     pub topic_id: Uuid,
-    /// It was beyond the log end, at the commit or at a start with a shorter log. Records appended there
+    /// The offset was beyond the log end, at the commit or at a start with a shorter log. Records appended there
     /// since are not those the group had read, so its position is unknown until the next commit.
     #[serde(skip)]
     pub beyond_end: bool,

@@ -30,9 +30,9 @@ enum TopicProgress {
     NotChanged,
     /// Its change has begun, and is not known to have ended.
     Unverified,
-    /// It is yet to be created, or to get more partitions.
+    /// The topic is yet to be created, or to get more partitions.
     NotAdded,
-    /// That has begun, and is not known to have ended.
+    /// Creating the topic or its partitions has begun, and is not known to have ended.
     Adding,
     NotTrimmed,
     /// Its trim has begun, and is not known to have ended.

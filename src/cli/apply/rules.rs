@@ -20,7 +20,7 @@ const MAX_NOTES: usize = 10;
 pub(super) struct AppliedRules<'a> {
     publisher: Option<&'a OnceManager<KafkaClient>>,
     manifests: Vec<ManifestRules>,
-    /// Those whose settings delete nothing now. The others are recorded before their change.
+    /// The acceptances whose settings delete nothing now. The others are recorded before their change.
     acceptances: Vec<SpentAcceptance>,
 }
 

@@ -20,9 +20,9 @@ use super::engine_flags::{address, duration};
 /// How to handle a change that the guard would block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Effect {
-    /// It is admitted with warnings, and stays pending
+    /// The edit is admitted with warnings, and stays pending
     Warn,
-    /// It is refused
+    /// The edit is refused
     Deny,
 }
 

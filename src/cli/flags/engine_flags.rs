@@ -154,7 +154,7 @@ impl EngineFlags {
         Ok(config)
     }
 
-    /// That of `--listen`, then those of `--listener`.
+    /// The listener of `--listen`, then those of `--listener`.
     fn listeners(&self) -> anyhow::Result<Vec<ListenerConfig>> {
         if self.advertise.is_some() && self.listen.is_none() && !self.listeners.is_empty() {
             bail!("--advertise belongs to --listen; append ,advertise=HOST:PORT to a --listener instead");

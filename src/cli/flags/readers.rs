@@ -58,7 +58,7 @@ impl IgnoredGroups {
 enum WithoutReaders {
     /// The lowering applies
     Allow,
-    /// It is blocked
+    /// The change is blocked
     Refuse,
 }
 

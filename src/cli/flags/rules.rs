@@ -68,7 +68,7 @@ pub(crate) async fn note_unmatched(rules: &PolicyRules, topics: impl Future<Outp
     note_unmatched_as("", rules, topics).await;
 }
 
-/// The same where only the topics of manifests are known.
+/// Names each pattern that matches no topic, where only the topics of manifests are known.
 pub(crate) async fn note_undeclared(rules: &PolicyRules, directory: &Path) {
     note_unmatched_as(" that has a manifest", rules, async {
         Some(topics_in(directory).await)

@@ -68,7 +68,7 @@ pub enum ClusterBinding {
     None,
     /// The declaration has the defaults of its KafkaCluster.
     Bound,
-    /// The same, in the mode in which the operator applies nothing.
+    /// The declaration has the defaults of its KafkaCluster, in the mode in which the operator applies nothing.
     Observed,
     Rejected(NotApplied),
     /// Why its defaults are not known, as a clause.

@@ -223,7 +223,7 @@ pub fn inherited(key: &TopicKey, values: &[ConfigSynonym]) -> Option<String> {
     })
 }
 
-/// The same on a broker that has fallen back to seven days, because it knows only `log.retention.ms`.
+/// What a topic without an override has of `key` on a broker that has fallen back to seven days, because it knows only `log.retention.ms`.
 pub(crate) fn inherited_after_fallback(key: &TopicKey, values: &[ConfigSynonym]) -> Option<String> {
     let is_in_ms = deciding(key, values).is_some_and(|first| first.name == key.broker_names[0].name);
     match key.name == RETENTION_MS && !is_in_ms {

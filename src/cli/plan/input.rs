@@ -15,7 +15,7 @@ use super::planned::{Planned, WrittenIn};
 /// A topic to plan.
 #[derive(Debug)]
 pub enum PlanItem {
-    /// It is declared like this.
+    /// The topic is declared like this.
     Declared(Declared),
     /// Its resource is deleted, which was declared like this.
     Deleted(Declared),

@@ -43,7 +43,7 @@ pub struct StatusDirectory<'a> {
 }
 
 impl<'a> StatusDirectory<'a> {
-    /// That of the data directory `data`.
+    /// The statuses of the data directory `data`.
     pub fn new(data: &'a Path, view: &'a StatusView) -> Self {
         let directory = data.join("status");
         Self {

@@ -206,7 +206,7 @@ impl StatusView {
         Ok(!deletions.is_empty() && self.show_deletions(&overdue::screen(&deletions))?)
     }
 
-    /// The same for deletions that no reader is known to block.
+    /// Prints the table for deletions that no reader is known to block.
     ///
     /// # Errors
     /// Standard output cannot be written.

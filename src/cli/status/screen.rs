@@ -47,7 +47,7 @@ pub struct Screen {
     is_one_by_one: bool,
     /// Whether a table names the namespace of each Topic.
     has_namespaces: bool,
-    /// Of the columns that `kubectl` prints, those of the table.
+    /// The columns of `kubectl` that the table has.
     columns: Vec<Column>,
     /// The headers and the first rows, with whole names; empty until they are shown.
     first: Vec<Vec<String>>,

@@ -195,7 +195,7 @@ pub enum Tone {
 }
 
 impl Tone {
-    /// That of a Topic which is not ready for this reason.
+    /// The tone of a Topic which is not ready for this reason.
     pub(crate) fn of_unready(reason: Reason) -> Self {
         match reason == Reason::Paused || reason.progress() == Progress::Reconciling {
             true => Self::Partly,

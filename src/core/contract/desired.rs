@@ -59,22 +59,22 @@ pub struct PartitionConfig {
 /// What happens to a change under which a reader would lose records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, schemars::JsonSchema)]
 pub enum OnLoss {
-    /// It is blocked.
+    /// The change is blocked.
     #[default]
     Refuse,
     /// As much of it as loses nothing is applied, and more as readers advance.
     Clamp,
-    /// It is applied; the records that readers lose are reported and counted.
+    /// The change is applied; the records that readers lose are reported and counted.
     Allow,
 }
 
 /// What happens to a lowering where no reader is known at all.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, schemars::JsonSchema)]
 pub enum WhenNone {
-    /// It is applied with reason `NoReadersKnown`.
+    /// The change is applied with reason `NoReadersKnown`.
     #[default]
     Allow,
-    /// It is blocked.
+    /// The change is blocked.
     Refuse,
 }
 
@@ -166,13 +166,13 @@ pub struct PublishedReaders {
 /// What is known of a change beside its values, and bears on its check.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ChangeHistory {
-    /// It was blocked for want of a reader. A group that has appeared since may not be a lasting reader.
+    /// The change was blocked for want of a reader. A group that has appeared since may not be a lasting reader.
     pub awaits_reader: bool,
-    /// It takes back what another client has set, which may have been the rescue of a reader.
+    /// The change takes back what another client has set, which may have been the rescue of a reader.
     pub sets_back: bool,
     /// An [acceptance](super::Acceptances) covers it.
     pub accepts_loss: bool,
-    /// It was in force, and a reader has needed the former limits.
+    /// The change was in force, and a reader has needed the former limits.
     pub failed_probation: Option<Box<ProbationFailure>>,
 }
 

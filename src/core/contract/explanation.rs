@@ -46,9 +46,9 @@ pub struct Explanation {
 pub enum Attention {
     /// The change does not go in as it is declared, or breaks `maxAge`.
     Blocked,
-    /// It deletes a topic. Only a plan knows that.
+    /// The change deletes a topic. Only a plan knows that.
     Deletion,
-    /// It applies, at a cost or a risk.
+    /// The change applies, at a cost or a risk.
     Warning,
     Safe,
     Unchanged,
@@ -57,13 +57,13 @@ pub enum Attention {
 /// How a change has ended otherwise than its decision alone would say. None of these lets a blocked change through.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Disposition<'a> {
-    /// It is blocked, and lower limits that a further decision has allowed are in force.
+    /// The change is blocked, and lower limits that a further decision has allowed are in force.
     Clamped,
     /// A plan predicts that.
     WouldBeClamped,
-    /// It was allowed and made, and the decision afterwards has blocked it.
+    /// The change was allowed and made, and the decision afterwards has blocked it.
     RolledBack,
-    /// It is allowed, but the cluster is only observed. These are the change in words, and the cause.
+    /// The change is allowed, but the cluster is only observed. These are the change in words, and the cause.
     OnlyObserved(&'a str, &'a str),
 }
 
@@ -363,7 +363,7 @@ impl Verdict {
         self.summary_with("is blocked", "is not applied")
     }
 
-    /// The same words where they follow no subject: `blocked`.
+    /// What becomes of the change, in words that follow no subject: `blocked`.
     pub fn label(&self) -> &'static str {
         self.summary_with("blocked", "not applied").1
     }
@@ -429,7 +429,7 @@ impl Verdict {
         self.warnings.push(warning.to_string());
     }
 
-    /// The same of a next step.
+    /// Adds a next step to the parts alone.
     pub(crate) fn push_next_step(&mut self, remedy: &Remedy) {
         let words = &mut self.explanation;
         words

@@ -210,7 +210,7 @@ pub fn shown(name: &str, value: &str) -> String {
     topic_key(name).map_or_else(|| shortened(value), |key| key.display(value))
 }
 
-/// The same of a value in force, which a clamp may have computed: `~5d 31m`. It cannot be parsed again.
+/// A value in force for people, which a clamp may have computed: `~5d 31m`. It cannot be parsed again.
 pub fn shown_in_force(name: &str, value: &str) -> String {
     match value.parse() {
         Ok(ms) if name == RETENTION_MS && (1..i64::MAX).contains(&ms) => units::show_limit_ms(ms),

@@ -56,11 +56,11 @@ pub enum Sighting {
     BeyondEnd(i64),
     BeyondEpoch(i64),
     NotBegun,
-    /// It shows nothing, and no reason for that.
+    /// The storage shows nothing, and no reason for that.
     Missing {
         last_seen_ms: Option<i64>,
     },
-    /// It shows nothing, because the group was deleted or is a throw-away group.
+    /// The storage shows nothing, because the group was deleted or is a throw-away group.
     Ended,
 }
 

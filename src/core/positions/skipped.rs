@@ -47,7 +47,7 @@ impl SkippedOffsets {
             && now_ms.saturating_sub(self.at_ms) < Self::COUNT_FOR_MS
     }
 
-    /// Those of `all` that a group has skipped of a partition, and that its `log` still has.
+    /// The offsets of `all` that a group has skipped of a partition, and that its `log` still has.
     pub fn offsets(all: &[Self], group: &str, partition: i32, log: Range<i64>) -> Option<Range<i64>> {
         let found = all
             .iter()

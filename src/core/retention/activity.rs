@@ -64,7 +64,7 @@ pub enum Membership {
     Live,
     /// Its members have left, or the group is gone.
     Left,
-    /// It commits, and never had members.
+    /// The group commits, and never had members.
     Job,
 }
 

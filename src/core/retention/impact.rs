@@ -49,7 +49,7 @@ pub struct BlockedPartition {
     pub partition: i32,
     /// The first offset that the slowest reader has not read; the log start where its position is unknown.
     pub slowest: i64,
-    /// The same of the stopped readers, if the change would cost one of them a record within its safety margin.
+    /// The first unread offset of the stopped readers, if the change would cost one of them a record within its safety margin.
     pub slowest_stopped: Option<i64>,
     /// The position that every reader must reach.
     pub safe_at: i64,
@@ -295,7 +295,7 @@ fn partition_verdicts(projections: &[ProjectedPartition]) -> Vec<PartitionVerdic
 }
 
 impl Impact {
-    /// The same, with the name of the topic for its messages.
+    /// This impact, with the name of the topic for its messages.
     pub fn on(mut self, topic: &str) -> Self {
         topic.clone_into(&mut self.topic);
         self

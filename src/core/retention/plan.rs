@@ -29,7 +29,7 @@ pub struct Plan {
 /// Why a segment is deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum DeletionReason {
-    /// It lies wholly below the log start offset, after a `DeleteRecords`.
+    /// The segment lies wholly below the log start offset, after a `DeleteRecords`.
     Start,
     /// `retention.bytes` is exceeded by at least its size.
     Size,

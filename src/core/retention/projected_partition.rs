@@ -81,7 +81,7 @@ pub struct ProjectedPartition {
     pub last_stable_offset: i64,
     /// Log start offset that a pass at the end of the headroom would leave under the settings in force.
     pub start_in_force: i64,
-    /// The same under what is asked for.
+    /// The log start offset that such a pass would leave under what is asked for.
     pub start_proposed: i64,
     /// Where that is an upper bound: the offset up to which records go for certain.
     pub certain_to: Option<i64>,
@@ -110,7 +110,7 @@ pub struct ProjectedPartition {
 /// How long a reader at the log end may stop before a pass takes a record that it has not read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ShortStop {
-    /// That long, ms.
+    /// How long the stop may last, ms.
     pub ms: i64,
     /// The limit that causes it: `retention.ms` or `retention.bytes`.
     pub limit: &'static str,
@@ -242,7 +242,7 @@ impl ProjectedPartition {
         self.certain_to = Some(self.start_proposed);
     }
 
-    /// The same without an end of the headroom, and for records that are still to come.
+    /// Whether the change deletes more at any time, also of records that are still to come.
     pub(super) fn is_ever_lowering(&self) -> bool {
         self.is_lowering()
             || match self.proposed {

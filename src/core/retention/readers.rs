@@ -18,23 +18,23 @@ pub enum PositionState {
     /// No position, and no sign that it reads this partition.
     #[default]
     Absent,
-    /// It is assigned the partition and has not committed: it reads from the log start.
+    /// The reader is assigned the partition and has not committed: it reads from the log start.
     Assigned,
     /// The next offset it will read, as committed or fetched. Any number.
     At(i64),
-    /// It committed this offset when it was beyond the log end, or the log has been shorter since. Where the
+    /// The reader committed this offset when it was beyond the log end, or the log has been shorter since. Where the
     /// log has grown past it, it holds other records there.
     BeyondEnd(i64),
-    /// It committed this offset on an earlier topic of the same name.
+    /// The reader committed this offset on an earlier topic of the same name.
     EarlierTopic(i64),
-    /// It had a position that has expired; the last one, if that is remembered.
+    /// The reader had a position that has expired; the last one, if that is remembered.
     Expired(Option<i64>),
-    /// It committed this offset with a leader epoch that ends before it. Either the log was cut since, or its client
+    /// The reader committed this offset with a leader epoch that ends before it. Either the log was cut since, or its client
     /// commits an outdated epoch.
     BeyondEpoch(i64),
-    /// It reads the partition, and the brokers cannot report its position now.
+    /// The reader reads the partition, and the brokers cannot report its position now.
     Unreadable,
-    /// It has dropped out of view, and still counts. This is the first offset that it may not have read.
+    /// The reader has dropped out of view, and still counts. This is the first offset that it may not have read.
     Gone(i64),
 }
 
@@ -239,7 +239,7 @@ pub enum Unknown {
     EarlierTopic(i64),
     /// Beyond the log end: the log was truncated, or the topic deleted and created again.
     BeyondEnd(i64),
-    /// The same, and it stays so until the next commit.
+    /// The offset was beyond the log end, and stays unknown until the next commit.
     OnceBeyondEnd(i64),
     Negative(i64),
     /// Expired; the last one, if that is remembered.
@@ -311,9 +311,9 @@ impl CountedPosition {
 /// events) asks here.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Role {
-    /// It counts, and must have a known position on every partition.
+    /// The reader counts, and must have a known position on every partition.
     Required,
-    /// It counts where it has a position.
+    /// The reader counts where it has a position.
     Counted,
     /// A group that is left out by the pattern at this place of [`ReadersPolicy::ignored`].
     Ignored(usize),

@@ -9,9 +9,9 @@ use crate::units::show_duration_ms;
 pub enum DeletionEffect {
     /// The topic stays, without an owner and without a pending deletion.
     Release,
-    /// It stays for so many ms at least.
+    /// The topic stays for so many ms at least.
     Delay(i64),
-    /// It goes, if the guard and a delay that has begun allow that.
+    /// The topic goes, if the guard and a delay that has begun allow that.
     Delete,
 }
 

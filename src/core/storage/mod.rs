@@ -170,7 +170,7 @@ pub trait Storage: Debug + Send + Sync + 'static {
         &self,
     ) -> impl Future<Output = Result<BoxStream<'static, Result<EngineEvent, StorageError>>, StorageError>> + Send;
 
-    /// The same for the operator, which reports each event once. An engine begins with the events of its run that no
+    /// Events for the operator, which reports each event once. An engine begins with the events of its run that no
     /// such stream has had, because it recovers its logs before anybody can listen.
     fn watch_unreported(
         &self,

@@ -174,7 +174,7 @@ pub struct TopicEdit<'a> {
 }
 
 impl TopicEdit<'_> {
-    /// The same, which sets `KEY=VALUE` too.
+    /// This edit, which sets `KEY=VALUE` too.
     #[must_use]
     pub fn and(mut self, setting: &str) -> Self {
         let (key, value) = setting.split_once('=').unwrap_or((setting, ""));
@@ -201,7 +201,7 @@ impl TopicEdit<'_> {
         self
     }
 
-    /// The same, which also takes off the trim of an earlier step. The resource has that only if the step was taken.
+    /// This edit, which also takes off the trim of an earlier step. The resource has that only if the step was taken.
     #[must_use]
     pub fn without_advised_trim(mut self) -> Self {
         self.set_trim(None);
@@ -210,7 +210,7 @@ impl TopicEdit<'_> {
         self
     }
 
-    /// The same, whose trim takes what has been read for this long.
+    /// This edit, whose trim takes what has been read for this long.
     #[must_use]
     pub fn with_read_for(mut self, time: &str) -> Self {
         *self.topic.trim_field(&mut self.patch, READ_FOR) = time.into();
@@ -229,7 +229,7 @@ impl TopicEdit<'_> {
         }
     }
 
-    /// The same, which passes although no reader is known. It comes after all other parts of the edit.
+    /// This edit, which passes although no reader is known. It comes after all other parts of the edit.
     #[must_use]
     pub fn without_readers(mut self) -> Self {
         if !self.topic.spec.needs_reader {

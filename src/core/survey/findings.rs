@@ -22,7 +22,7 @@ use crate::units::{
 
 /// A group without members is stopped once its next record is this old, ms.
 const STOPPED_AFTER_MS: i64 = HOUR_MS;
-/// It is abandoned from this age on: Kafka's default of `offsets.retention.minutes`, ms.
+/// A stopped group is abandoned from this age on: Kafka's default of `offsets.retention.minutes`, ms.
 pub(super) const ABANDONED_AFTER_MS: i64 = 7 * DAY_MS;
 /// A transaction is worth a finding once its first record is this old: the default `transaction.timeout.ms`, ms.
 const OPEN_TOO_LONG_MS: i64 = MINUTE_MS;
@@ -46,7 +46,7 @@ pub enum FindingKind {
     NoReaders,
     /// Its newest record is 30 days old.
     NoWrites,
-    /// It holds records that are older than twice its `retention.ms`.
+    /// The topic holds records that are older than twice its `retention.ms`.
     PastRetention,
     /// A reader that runs has lost or skipped records, or is close to a loss; or one that stands still may soon miss a deletion.
     ReaderInDanger,
@@ -62,7 +62,7 @@ pub enum FindingKind {
     UploadsPending,
     /// Its records are dated to 1970, so they expire at once.
     TimestampsInSeconds,
-    /// It is named like the topic of a program that requires other settings, or is Kafka's own and has a limit.
+    /// The topic is named like the topic of a program that requires other settings, or is Kafka's own and has a limit.
     StateAtRisk,
 }
 
@@ -124,7 +124,7 @@ pub(super) fn of_survey(survey: &Survey, flags: CommandLines<'_>) -> Vec<TopicFi
     ranked.into_iter().map(|(_, finding)| finding).collect()
 }
 
-/// Of all that can stand out in Kafka's own topics, only a limit is a finding.
+/// The findings on Kafka's own topics, where only a limit is one.
 fn of_internal_topics(survey: &Survey) -> Vec<TopicFinding> {
     let listed = survey.topics.iter().filter(|topic| topic.internal);
     let listed = listed.filter_map(|topic| InternalTopic::at_risk(&topic.name, topic.limits?));

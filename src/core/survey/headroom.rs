@@ -36,24 +36,24 @@ impl TopicSurvey {
         self.least_headroom(&Vec::from_iter(self.counted())).size_bytes
     }
 
-    /// That of its counted readers. A loss of a throw-away reader does not count.
+    /// The headroom of its counted readers. A loss of a throw-away reader does not count.
     pub fn headroom(&self) -> ShownHeadroom {
         let reported = self.counted().filter(|reader| reader.is_reported());
         let lost = reported.map(ReaderSurvey::lost).fold(0, i64::saturating_add);
         self.shown_headroom(&Vec::from_iter(self.counted()), lost)
     }
 
-    /// That of one of its readers.
+    /// The headroom of one of its readers.
     pub fn headroom_of(&self, reader: &ReaderSurvey) -> ShownHeadroom {
         self.shown_headroom(&[reader], reader.lost())
     }
 
-    /// That of its counted reader that is closest to a loss.
+    /// The urgency of its counted reader that is closest to a loss.
     pub fn urgency(&self) -> Urgency {
         self.urgency_among(&Vec::from_iter(self.counted()))
     }
 
-    /// That of one of its readers.
+    /// The urgency of one of its readers.
     pub fn urgency_of(&self, reader: &ReaderSurvey) -> Urgency {
         self.urgency_among(&[reader])
     }

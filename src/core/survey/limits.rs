@@ -61,7 +61,7 @@ impl RetentionLimits {
         }
     }
 
-    /// Those that may take a record of `reader` during an outage, which for a stopped one lasts until its offsets expire.
+    /// The limits that may take a record of `reader` during an outage, which for a stopped one lasts until its offsets expire.
     /// To raise another would not help it, whatever it has lost before.
     #[must_use]
     pub(super) fn threatening(self, reader: &ReaderSurvey) -> Self {

@@ -18,7 +18,7 @@ pub enum UnknownCause {
     /// The offsets of the partition cannot be read, and with them no other figure.
     #[error("the offsets of the partition are unknown: {0}")]
     Offsets(String),
-    /// It has not committed. Age and headroom are those of the log start.
+    /// The reader has not committed. Age and headroom are those of the log start.
     #[error("no committed offset; counted from the log start")]
     NoCommit,
     /// What it committed is no position in this log. Age and headroom are those of the log start.
@@ -391,7 +391,7 @@ impl ReaderSurvey {
         self.sum(|position| position.unread)
     }
 
-    /// The same with those that it may have skipped.
+    /// The unread records, with those that the reader may have skipped.
     pub(super) fn owed(&self) -> i64 {
         self.sum(PositionSurvey::owed)
     }

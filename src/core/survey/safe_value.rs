@@ -17,7 +17,7 @@ pub enum NoSafeValue {
     /// A reader may be missing.
     #[error("readers may be missing")]
     IncompleteReaders,
-    /// It has no counted reader, but may have one that commits nowhere.
+    /// The topic has no counted reader, but may have one that commits nowhere.
     #[error("no reader is known")]
     NoReaders,
     /// `cleanup.policy` is `compact`.

@@ -18,7 +18,7 @@ pub struct CleanerSettings {
 /// What was seen of the segment that has a reader's next record, from that record on.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct UnreadSegment {
-    /// It did not close before this time, ms; `None` until it is seen.
+    /// The segment did not close before this time, ms; `None` until it is seen.
     pub open_until_ms: Option<i64>,
     /// The largest timestamp that was seen in it, ms.
     pub newest_ms: Option<i64>,

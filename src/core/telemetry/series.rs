@@ -44,7 +44,7 @@ impl<T> Series<T> {
         self.push_shared(Arc::new(labels), value);
     }
 
-    /// The same with labels that series of other names have too. Labels are most of the memory of a scrape.
+    /// Adds a series with labels that series of other names have too. Labels are most of the memory of a scrape.
     pub fn push_shared(&mut self, labels: Arc<Labels>, value: T) {
         let fits = labels.iter().all(|(_, value)| value.len() <= LONGEST_LABEL);
         if fits && self.values.len() < MOST_SERIES {

@@ -24,7 +24,7 @@ pub const DELETION_REASON: &str = "trim";
 
 /// The annotation that is `spec.trim.olderThan` on a KafkaTopic.
 pub const TRIM_ANNOTATION: &str = "tidemark.dev/trim-older-than";
-/// The same of `spec.trim.readFor`.
+/// The annotation that is `spec.trim.readFor` on a KafkaTopic.
 pub const READ_FOR_ANNOTATION: &str = "tidemark.dev/trim-read-for";
 
 /// Why `spec.trim` is invalid.

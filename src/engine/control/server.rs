@@ -46,7 +46,7 @@ impl ControlAccess {
         }
     }
 
-    /// The same with the engine's own token, if it has one.
+    /// This access with the engine's own token, if it has one.
     pub(crate) fn with_own(mut self, own: Option<&OwnToken>) -> Self {
         if let Some(own) = own {
             (self.token, self.token_directory) = (Some(own.token.clone()), Some(own.data.clone()));

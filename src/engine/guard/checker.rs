@@ -24,7 +24,7 @@ use crate::topics::record::Layers;
 pub(crate) enum Proposal<'a> {
     /// The topic gets these settings.
     Settings(&'a Layers),
-    /// It gets these settings together with an owner and a trim.
+    /// The topic gets these settings together with an owner and a trim.
     Declared(&'a DeclaredTopic),
     /// A partition loses its records up to an offset; a negative one is the high watermark.
     DeleteRecords {

@@ -204,7 +204,7 @@ pub(crate) fn distinct_partitions(one: &Layers, other: &Layers) -> impl Iterator
     BTreeSet::from_iter(own.copied().chain([ANY_OTHER])).into_iter()
 }
 
-/// The same on one partition.
+/// Whether the new layers might lower a limit on one partition.
 pub(crate) fn might_lower_on(old: &Layers, new: &Layers, partition: i32) -> bool {
     let (Ok(old), Ok(new)) = (old.settings(partition), new.settings(partition)) else {
         return true;

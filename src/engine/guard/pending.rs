@@ -137,7 +137,7 @@ pub struct Pending {
     /// Each partition at that check.
     pub partitions: Vec<PartitionState>,
     pub checked: Instant,
-    /// The same by the wall clock, ms.
+    /// The time of that check by the wall clock, ms.
     pub checked_ms: i64,
     pub outdated: Outdated,
     pub offset_resets: OffsetResets,

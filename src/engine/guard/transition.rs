@@ -96,7 +96,7 @@ pub(crate) struct PendingFacts<'a> {
 #[derive(Debug)]
 pub(crate) enum TopicChange {
     Unchanged,
-    /// It gets this record, and the settings in it.
+    /// The topic gets this record, and the settings in it.
     Record(Box<TopicRecord>),
     Delete,
     /// Records of a partition are deleted.
@@ -110,7 +110,7 @@ pub(crate) enum TopicChange {
 /// What happens to the pending change.
 #[derive(Debug)]
 pub(crate) enum PendingUpdate {
-    /// It stays, or there is none.
+    /// The pending change stays, or there is none.
     Keep,
     Put(PendingRecord),
     Drop,

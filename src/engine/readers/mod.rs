@@ -56,7 +56,7 @@ impl TopicReaders {
         self.all_under(topic, &topic.record.readers)
     }
 
-    /// The same under another policy.
+    /// Every reader of a topic under another policy.
     pub(crate) fn all_under(&self, topic: &TopicState, policy: &ReadersPolicy) -> Vec<Reader> {
         self.shown(topic, policy, self.clock_guard.now_for_verdict())
     }
@@ -70,7 +70,7 @@ impl TopicReaders {
         readers
     }
 
-    /// The same of the readers that are `counted` under the topic's own policy.
+    /// Puts each group before what it has skipped, among the readers that are `counted` under the topic's own policy.
     pub fn before_skips<'a>(
         &self,
         topic: &TopicState,
@@ -94,7 +94,7 @@ impl TopicReaders {
         self.with_absent(readers, topic, policy, now_ms)
     }
 
-    /// The same for the cleaner, which lets the last fetch stand in for a missing commit.
+    /// The readers for the cleaner, which lets the last fetch stand in for a missing commit.
     pub fn by_commits(&self, topic: &TopicState, policy: &ReadersPolicy, now_ms: i64) -> Vec<Reader> {
         self.with_absent(self.observed_under(topic, policy), topic, policy, now_ms)
     }

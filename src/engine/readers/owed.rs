@@ -197,7 +197,7 @@ pub(crate) fn follow_owed(watch: &ReaderWatch) -> Vec<String> {
     released
 }
 
-/// Those of the `skipped` offsets of a topic that no longer count.
+/// The entries of the `skipped` offsets of a topic that no longer count.
 fn ended(
     readers: &TopicReaders,
     topic: &TopicState,

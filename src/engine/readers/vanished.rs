@@ -187,7 +187,7 @@ impl VanishedReaders {
         self.update(false);
     }
 
-    /// The same, and forgets those that are back, which costs a list of the readers of their topics.
+    /// Reports the groups that have vanished, and forgets those that are back, which costs a list of the readers of their topics.
     pub(crate) fn report_and_prune(&self) {
         self.update(true);
     }

@@ -79,7 +79,7 @@ impl ClockReading {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Earlier {
     Nothing,
-    /// It is gone or cannot be read.
+    /// The earlier reading is gone or cannot be read.
     Unknown,
     Trusted(ClockReading),
 }

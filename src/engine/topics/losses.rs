@@ -69,7 +69,7 @@ pub(super) fn skip_lost_offsets(registry: &TopicRegistry, topics: &[Arc<TopicSta
     }
 }
 
-/// The same for one log that has been opened again while the engine runs. It had `former_end` before.
+/// Completes the recovery for one log that has been opened again while the engine runs. It had `former_end` before.
 pub(super) fn skip_lost_offsets_of(
     registry: &TopicRegistry,
     record: &TopicRecord,

@@ -62,7 +62,7 @@ struct Summary {
     unknown: Option<String>,
     /// High watermarks by partition at the last sample.
     ends: Vec<i64>,
-    /// The same at the sample before it, if the readers were these already.
+    /// High watermarks by partition at the sample before it, if the readers were these already.
     earlier: Option<Vec<i64>>,
     /// When the last sample was taken, monotonic.
     taken: Duration,

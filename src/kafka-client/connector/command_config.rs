@@ -181,7 +181,7 @@ impl<'a> UnusedProperties<'a> {
         Ok(Some(property))
     }
 
-    /// The same, where an empty value is as good as none.
+    /// Takes the first of these keys that is there, where an empty value is as good as none.
     fn take_set(&mut self, keys: &[&str]) -> Result<Option<Property>, CommandConfigError> {
         Ok(self.take(keys)?.filter(|property| !property.value.is_empty()))
     }

@@ -13,7 +13,7 @@ async fn server(status: u16, body: &'static str) -> (String, Arc<Mutex<Vec<Strin
     server_after(&[], status, body).await
 }
 
-/// The same, whose first responses have the statuses of `failures`.
+/// A server, whose first responses have the statuses of `failures`.
 async fn server_after(
     failures: &'static [u16],
     status: u16,

@@ -443,7 +443,7 @@ impl<C: ClusterClient> Changing<'_, C> {
             .ok_or_else(disagreement)
     }
 
-    /// The same by broker, also where they keep disagreeing.
+    /// The overrides by broker, also where they keep disagreeing.
     pub(crate) async fn reported_overrides(
         &self,
         keys: &[&str],

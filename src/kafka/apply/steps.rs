@@ -47,9 +47,9 @@ pub enum ApplyOutcome {
     Blocked,
     /// The cluster does not take it.
     Rejected,
-    /// It was in force for a moment, and was rolled back.
+    /// The change was in force for a moment, and was rolled back.
     RolledBack,
-    /// It did not arrive at the cluster, or its intent could not be stored. It stays pending.
+    /// The change did not arrive at the cluster, or its intent could not be stored. It stays pending.
     NotApplied,
 }
 

@@ -112,9 +112,9 @@ impl Proof {
 /// What a lowering does to a reader at one position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReaderVerdict {
-    /// It loses nothing.
+    /// The reader loses nothing.
     Safe(Proof),
-    /// It loses at least the records below this offset. For the wording only: the guard refuses as with
+    /// The reader loses at least the records below this offset. For the wording only: the guard refuses as with
     /// `MayLose`.
     Loses(i64),
     /// Neither can be shown.

@@ -31,7 +31,7 @@ pub enum MissingProof {
          safety margin (readers.headroom). Waiting helps if the reader passes it"
     )]
     LaterIsOld(&'static str),
-    /// The same where there are too many later ones to read them all.
+    /// A later unread batch may be too old, where there are too many later ones to read them all.
     #[error(
         "a later unread record may be older than {0}, and there are too many to check them all. \
          {ADVANCES}"

@@ -24,7 +24,7 @@ pub struct PartitionOutcome {
     pub slowest: Result<Grounds, MissingProof>,
     /// The change deletes no segment from this offset on.
     pub start_at_most: i64,
-    /// It deletes all below this one.
+    /// A pass deletes all below this one.
     pub start_at_least: i64,
     /// The cleaner removes nothing sooner from this offset on.
     pub cleaned_at_most: i64,

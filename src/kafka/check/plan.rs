@@ -29,7 +29,7 @@ pub enum CheckedChange<'a> {
     Proposed(&'a [ConfigEdit]),
     /// One that was made; these edits would take it back.
     Made(&'a [ConfigEdit]),
-    /// The same of another client. No check came before it, so stopped readers have their longer safety margin.
+    /// A change of another client. No check came before it, so stopped readers have their longer safety margin.
     MadeByOthers(&'a [ConfigEdit]),
     /// The deletion of the topic.
     Deletion,

@@ -52,9 +52,9 @@ impl Grounds {
 /// Why there is no proof yet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Unproved {
-    /// It takes the next batch at the position.
+    /// The proof takes the next batch at the position.
     Peek,
-    /// It takes the batches from `offset` on, about `bytes` of them; `otherwise` is missing without them.
+    /// The proof takes the batches from `offset` on, about `bytes` of them; `otherwise` is missing without them.
     Scan {
         offset: i64,
         bytes: i64,

@@ -34,7 +34,7 @@ const MAX_PROOF_BYTES: i64 = 1 << 30;
 const MIN_PROOF_BYTES: i64 = 128 << 20;
 /// Bytes that one check fetches for the figures of a topic.
 const MAX_FIGURES_BYTES: i64 = 256 << 20;
-/// The same where nothing can be remembered, so that every check of a pending change fetches them again.
+/// Bytes that one check fetches where nothing can be remembered, so that every check of a pending change fetches them again.
 const MAX_REPEATED_FIGURES_BYTES: i64 = 8 << 20;
 /// The share of a partition, however many there are.
 const MIN_FIGURES_BYTES: i64 = 1 << 20;

@@ -24,7 +24,7 @@ pub enum NextBatch {
         max_timestamp: i64,
         bytes: i64,
     },
-    /// It could not be fetched.
+    /// The batch could not be fetched.
     Unknown,
 }
 

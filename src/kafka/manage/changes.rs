@@ -55,7 +55,7 @@ pub(super) enum LoweringRun<'a> {
 #[derive(Debug)]
 pub(super) enum Attempt {
     Applied(Verdict),
-    /// It is blocked, and its policy has the safe part of it applied.
+    /// The change is blocked, and its policy has the safe part of it applied.
     Clampable(Verdict),
     NotApplied(Verdict),
 }

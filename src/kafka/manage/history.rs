@@ -186,7 +186,7 @@ pub fn to_remember(cluster: &Cluster, topic: &str, record: &TopicRecord) -> Opti
     (due != *stored).then_some(due)
 }
 
-/// The same for the record of a topic. What is remembered of a watched one is stored by its resource.
+/// What is to be stored now for the record of a topic. What is remembered of a watched one is stored by its resource.
 fn to_record(cluster: &Cluster, topic: &str, record: &TopicRecord) -> Option<Remembered> {
     if record.guarded_for().is_some() {
         return to_remember(cluster, topic, record);
@@ -265,7 +265,7 @@ pub(super) fn markers(cluster: &Cluster, state: &ClusterState, topic: &str) -> O
     markers(&Remembered::default()).or_else(|| markers(&cluster.declared().get(topic).remembered))
 }
 
-/// The same of these topics.
+/// What is known of the markers of these topics.
 pub(super) fn all_markers(
     cluster: &Cluster,
     state: &ClusterState,

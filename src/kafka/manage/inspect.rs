@@ -43,7 +43,7 @@ pub(super) struct LastSurvey(Mutex<Option<Arc<SurveyedPoll>>>);
 /// One poll with its survey.
 #[derive(Debug)]
 struct SurveyedPoll {
-    /// It does not keep the state in memory after the next poll.
+    /// The survey does not keep the state in memory after the next poll.
     state: Weak<ClusterState>,
     records: PolledTopics,
     cluster: Arc<StorageSurvey>,

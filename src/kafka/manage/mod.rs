@@ -99,7 +99,7 @@ fn describe(before: &Overrides, after: &Overrides) -> String {
     describe_edited(&crate::edits(before, after), before, after)
 }
 
-/// The same for those settings that `edits` name; empty if none of them differs.
+/// A change in words, for those settings that `edits` name; empty if none of them differs.
 fn describe_edited(edits: &[ConfigEdit], before: &Overrides, after: &Overrides) -> String {
     let keys = BTreeSet::from_iter(edits.iter().map(|edit| &edit.name));
     let shown = |key: &String| {

@@ -213,7 +213,7 @@ impl Observer {
         vec![self.observe(declared, false, None).await.map(Arc::new); topics.len()]
     }
 
-    /// It reads the `register` meanwhile. Without one, the last read counts.
+    /// A poll reads the `register` meanwhile. Without one, the last read counts.
     async fn observe(
         &self,
         mut declared: DeclaredByTopic,

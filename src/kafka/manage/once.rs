@@ -66,11 +66,11 @@ pub struct OneChange<'a> {
 /// What came of a change of settings.
 #[derive(Debug)]
 pub enum ChangeEnd {
-    /// It is in force and verified, or blocked and not in force.
+    /// The change is in force and verified, or blocked and not in force.
     Decided(Box<Verdict>),
-    /// It is not in force.
+    /// The change is not in force.
     Failed(StorageError),
-    /// It may be in force.
+    /// The change may be in force.
     Unverified(StorageError),
 }
 

@@ -79,7 +79,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         storage
     }
 
-    /// The same, with lag and headroom of its readers and what became of changes in `metrics`, and with
+    /// This storage, with lag and headroom of its readers and what became of changes in `metrics`, and with
     /// events about readers that lose records or are about to.
     #[must_use]
     pub fn with_metrics(mut self, metrics: Arc<ClusterMetrics>) -> Self {
@@ -89,7 +89,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         self
     }
 
-    /// The same, which reads the register of the cluster with each poll. A manager also [publishes](Self::publish)
+    /// This storage, which reads the register of the cluster with each poll. A manager also [publishes](Self::publish)
     /// there.
     #[must_use]
     pub fn with_register(self, used_by: RegisterUse) -> Self {
@@ -102,7 +102,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         self.cluster().register_problems()
     }
 
-    /// The same, which writes only while it holds the lease.
+    /// This storage, which writes only while it holds the lease.
     #[must_use]
     pub fn with_leadership(mut self, leadership: Leadership) -> Self {
         if let Some(writer) = &mut self.manager.cluster.writer {
@@ -111,28 +111,28 @@ impl<C: ClusterClient> ClusterStorage<C> {
         self
     }
 
-    /// The same, with an event about a reader that may stop for less than this; an hour by default.
+    /// This storage, with an event about a reader that may stop for less than this; an hour by default.
     #[must_use]
     pub fn with_headroom_alert(mut self, headroom_alert: Duration) -> Self {
         self.manager.polls.readers.get_mut().headroom_alert = Some(headroom_alert);
         self
     }
 
-    /// The same, continuing the events of an earlier run.
+    /// This storage, continuing the events of an earlier run.
     #[must_use]
     pub fn with_event_history(mut self, history: EventHistory) -> Self {
         self.manager.cluster.events = ClusterEvents::new(history);
         self
     }
 
-    /// The same, which passes each event to `listener` too.
+    /// This storage, which passes each event to `listener` too.
     #[must_use]
     pub fn with_event_listener(mut self, listener: Arc<dyn EventListener>) -> Self {
         self.manager.cluster.listener = Some(listener);
         self
     }
 
-    /// The same, whose console has every topic of the cluster but the internal ones. Those that nothing declares have
+    /// This storage, whose console has every topic of the cluster but the internal ones. Those that nothing declares have
     /// the readers of `policy`.
     #[must_use]
     pub fn showing_all_topics(mut self, policy: ReadersPolicy) -> Self {
@@ -143,7 +143,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         self
     }
 
-    /// The same, with these rules for the topics that nothing declares.
+    /// This storage, with these rules for the topics that nothing declares.
     #[must_use]
     pub fn with_rules(self, rules: PolicyRules) -> Self {
         self.set_rules(FollowedRules { rules, doubt: None });

@@ -25,7 +25,7 @@ const SPARE_STORES: i64 = 4;
 
 #[derive(Debug, Default)]
 pub(super) struct LogCheckpoint {
-    /// It is shared with surveys and checks.
+    /// The list of markers is shared with surveys and checks.
     pub markers: Arc<TrailingMarkers>,
     reported: ReportedLosses,
     /// The part of `markers` that is to be stored, and from when on it may change again, ms.

@@ -23,7 +23,7 @@ use crate::{ClusterGroups, LogOffsets};
 /// The most commits that are followed on one topic after they are gone.
 const MAX_EXPIRED_COMMITS: usize = 200_000;
 
-/// It stands for the groups that are too many to remember by name. It never has a commit, so it counts as gone.
+/// This name stands for the groups that are too many to remember by name. It never has a commit, so it counts as gone.
 const OTHER_GROUPS: &str = "tidemark-unremembered-groups";
 
 /// A group and a partition.
@@ -33,7 +33,7 @@ pub type GroupPartition = (Arc<str>, i32);
 #[derive(Debug, Clone, Copy)]
 pub struct PolledPositions<'a> {
     pub readers: &'a [Reader],
-    /// It tells which of them have members.
+    /// The list of groups tells which of them have members.
     pub groups: &'a ClusterGroups,
     pub topic: &'a str,
     pub metadata: Option<&'a TopicMetadata>,

@@ -19,7 +19,7 @@ impl Arrivals {
         self.record(now, longest_ms, spare);
     }
 
-    /// The same while no reader is declared. The ages of all moments grow geometrically, which places a reader that is
+    /// Records the ends of a poll while no reader is declared. The ages of all moments grow geometrically, which places a reader that is
     /// declared later with any delay.
     pub(crate) fn observe_ahead(&mut self, now: LogEnds) {
         let spare = steps(&now) * 3 / 2;

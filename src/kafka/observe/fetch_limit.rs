@@ -33,7 +33,7 @@ impl<'a, C: ClusterClient> FetchLimit<'a, C> {
         }
     }
 
-    /// It also ends after a few seconds.
+    /// This limit also ends after a few seconds.
     pub fn brief(client: &'a C) -> Self {
         Self {
             until: Some(Instant::now() + BRIEFLY),
@@ -41,7 +41,7 @@ impl<'a, C: ClusterClient> FetchLimit<'a, C> {
         }
     }
 
-    /// It also ends after so many bytes.
+    /// This limit also ends after so many bytes.
     #[must_use]
     pub(crate) fn of_bytes(self, bytes: i64) -> Self {
         self.bytes.store(bytes, Ordering::Relaxed);

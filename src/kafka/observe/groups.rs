@@ -56,7 +56,7 @@ pub enum ReadersIncomplete {
         /// Why.
         error: ClusterError,
     },
-    /// It is not known which broker has which groups, or one has not loaded them.
+    /// Which broker has which groups is not known, or one has not loaded them.
     #[error("the coordinators of groups cannot be checked: {0}")]
     Coordinators(ClusterError),
     /// Groups moved to another broker while they were listed.

@@ -74,7 +74,7 @@ impl ClusterState {
         Self::read(client, topics.map_or(Polled::Listed, Polled::Named), None).await
     }
 
-    /// It also asks whether logs were cut below the positions that are `remembered`.
+    /// The poll also asks whether logs were cut below the positions that are `remembered`.
     pub(crate) async fn read(
         client: &impl ClusterClient,
         topics: Polled<'_>,
@@ -186,7 +186,7 @@ impl ClusterState {
         self.logs.get(key)?.as_ref().ok().copied()
     }
 
-    /// The same, with the error. A partition that the poll lacks has changed its leader meanwhile.
+    /// The bounds of a log, with the error. A partition that the poll lacks has changed its leader meanwhile.
     pub(crate) fn log_or_error(&self, key: &TopicPartition) -> Result<LogOffsets, ClusterError> {
         self.logs
             .get(key)

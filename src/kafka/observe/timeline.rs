@@ -48,7 +48,7 @@ struct Timeline(BTreeMap<i64, Found>);
 #[derive(Debug, Clone, Copy)]
 struct Found {
     searched_ms: i64,
-    /// That of the record at the offset; `None` at the end of the log.
+    /// The timestamp of the record at the offset; `None` at the end of the log.
     timestamp_ms: Option<i64>,
 }
 
@@ -58,7 +58,7 @@ impl Timelines {
         self.logs.get(partition)?.before(position)
     }
 
-    /// The same, if it is as close as the last search wanted it.
+    /// The last known milestone at or before `position`, if it is as close as the last search wanted it.
     pub(crate) fn close_before(&self, partition: &TopicPartition, position: i64) -> Option<Milestone> {
         let timeline = self.logs.get(partition)?;
         let is_close = timeline

@@ -79,7 +79,7 @@ pub(crate) struct Suspect {
     log_start: i64,
     /// The `retention.ms` that it needs at least, if the limit is too low.
     pub ms: Option<i64>,
-    /// The same of `retention.bytes`.
+    /// The `retention.bytes` that the reader needs at least, if the limit is too low.
     pub bytes: Option<i64>,
     /// Whether its own figures show that it has reached a limit.
     pub is_due: bool,

@@ -17,7 +17,7 @@ use super::contents::{MAX_BYTES, shown};
 
 const MAX_VALUE_BYTES: usize = 512 << 10;
 const MAX_WRITER_ID_BYTES: usize = 64;
-/// Of a name or a path.
+/// The longest name or path, in bytes.
 const MAX_TEXT_BYTES: usize = 4_096;
 /// The entries of a list of readers.
 const MAX_LISTED: usize = 4_096;
@@ -112,7 +112,7 @@ pub(crate) struct Heartbeat {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TopicEntry {
-    /// It says nothing about another topic of the same name.
+    /// An entry says nothing about another topic of the same name.
     pub topic_id: String,
     /// The process that has written it, in words.
     pub writer: String,
@@ -131,7 +131,7 @@ pub struct TopicEntry {
     pub required: Vec<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub declared: Vec<DeclaredReader>,
-    /// It applies to the commits in `readers` alone.
+    /// This list applies to the commits in `readers` alone.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub commit_last_read: Vec<String>,
     /// The readers that are gone, and those that have stopped, whose offsets may expire while no writer runs.

@@ -36,7 +36,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// A process that publishes in the register.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RegisterWriter {
-    /// It lasts as long as the records of its topics do, and no other writer has it.
+    /// The id lasts as long as the records of its topics do, and no other writer has it.
     pub id: String,
     /// The process in words, such as `KafkaCluster tidemark/prod`.
     pub name: String,

@@ -24,7 +24,7 @@ pub(crate) struct Replaced {
 }
 
 impl Replaced {
-    /// Those among the `entries` of a topic that the resource with this namespace and name replaces. One that is not
+    /// The entries among the `entries` of a topic that the resource with this namespace and name replaces. One that is not
     /// understood in full may have rules that its manifest has too.
     pub fn among(entries: &[ForeignEntry], (namespace, name): (&str, &str)) -> Vec<Self> {
         let unmanaged = entries

@@ -11,7 +11,7 @@ use crate::observe::settings::describe;
 
 const DEFAULT_REPLICAS: &str = "default.replication.factor";
 
-/// Those of the topics with these `names` that are at risk. One that is absent or may not be described is no problem of
+/// The topics with these `names` that are at risk. One that is absent or may not be described is no problem of
 /// the survey.
 pub(crate) async fn internal_at_risk(
     client: &impl ClusterClient,

@@ -25,7 +25,7 @@ pub struct LogScan {
     pub offsets: Range<i64>,
     /// The size of the whole log.
     log_bytes: i64,
-    /// It stops after so many more bytes.
+    /// The scan stops after so many more bytes.
     bytes_left: i64,
     /// Whether a fetch has failed or brought nothing.
     pub has_failed: bool,

@@ -22,7 +22,7 @@ pub(super) struct ScanBasis {
     pub logs: Vec<SizedLog>,
     pub in_force: SegmentLimits,
     pub is_read_whole: bool,
-    /// It tells a topic from an earlier one of its name.
+    /// This time tells a topic from an earlier one of its name.
     pub oldest_ms: Option<i64>,
     pub at_ms: i64,
 }

@@ -45,9 +45,9 @@ struct Standstill {
 enum Search {
     NotBegun,
     Within(i64),
-    /// It was the active segment.
+    /// The segment was the active segment.
     AtLogEnd(i64),
-    /// It is closed, and the first record of the next one tells since when.
+    /// The segment is closed, and the first record of the next one tells since when.
     AtSegmentEnd(i64),
     Done,
 }

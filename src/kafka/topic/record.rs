@@ -45,7 +45,7 @@ pub struct TopicRecord {
     pub(crate) lifecycle: Lifecycle,
     pub(crate) change: Change,
     pub(crate) deletion: DeletionCheck,
-    /// That of its last valid Topic.
+    /// The policy of its last valid Topic.
     pub(crate) policy: Arc<TopicPolicy>,
     pub(crate) paused: bool,
     /// The overrides that the resource made. What others made is left alone.
@@ -179,7 +179,7 @@ impl TopicRecord {
             .declare(desired.accept_loss.as_deref());
     }
 
-    /// It is about to be created with these settings. No change of a former topic of its name goes on.
+    /// The topic is about to be created with these settings. No change of a former topic of its name goes on.
     ///
     /// An acceptance that the Topic already has is spent at once, so that a manifest which returns from Git
     /// cannot accept the loss of new records.

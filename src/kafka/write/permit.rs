@@ -179,7 +179,7 @@ impl Permit {
             .then(|| Self::new(topic, write, grounds, read_at).replacing(&change.before))
     }
 
-    /// The same by what the change makes of the `settings` on each broker with a replica.
+    /// A permit for a raise, judged by what the change makes of the `settings` on each broker with a replica.
     ///
     /// # Errors
     /// When a default that matters is unknown.

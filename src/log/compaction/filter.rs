@@ -16,7 +16,7 @@ use crate::record::batch::{BatchError, BatchHeader};
 /// What becomes of a batch, as far as its header decides that.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum BatchFate {
-    /// It stays as it is.
+    /// The batch stays as it is.
     Copy,
     /// None of its records stay.
     Discard,

@@ -34,7 +34,7 @@ impl FilesBelow {
         }
     }
 
-    /// The same, ready to be shared.
+    /// The files below `root`, ready to be shared.
     pub fn shared(root: &Path) -> Arc<dyn Files> {
         Arc::new(Self::new(root))
     }

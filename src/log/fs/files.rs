@@ -234,7 +234,7 @@ impl dyn FileHandle {
 pub struct DiskFiles;
 
 impl DiskFiles {
-    /// The same, ready to be shared.
+    /// The file system, ready to be shared.
     pub fn shared() -> Arc<dyn Files> {
         Arc::new(Self)
     }

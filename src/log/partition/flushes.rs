@@ -43,7 +43,7 @@ impl PartitionLog {
         self.flush_to(FlushScope::All, offset)
     }
 
-    /// The same, and [notes](note) the recovery point.
+    /// Waits until everything below `offset` is durable, and [notes](note) the recovery point.
     pub(crate) fn commit_and_note(&self, offset: i64) -> Result<(), LogError> {
         self.commit(offset)?;
         // The directory of a log that has ended may be another log's.

@@ -225,7 +225,7 @@ impl BatchHeader {
         self.last_offset().saturating_add(1)
     }
 
-    /// It spans more offsets than it holds records, as compaction leaves it.
+    /// The batch spans more offsets than it holds records, as compaction leaves it.
     pub fn lacks_records(&self) -> bool {
         self.magic >= 2 && i64::from(self.record_count) != i64::from(self.last_offset_delta) + 1
     }

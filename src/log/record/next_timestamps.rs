@@ -32,7 +32,7 @@ impl NextTimestamps {
         })
     }
 
-    /// The same where the header is enough.
+    /// The timestamps where the header is enough.
     pub fn by_header(header: &BatchHeader, offset: i64) -> Option<Self> {
         let is_first = offset <= header.base_offset
             && header.magic >= 2

@@ -262,7 +262,7 @@ fn stored_header(header: BatchHeader, rules: &AppendRules, now_ms: i64, max_time
     }
 }
 
-/// The same records in a new batch: with the topic's codec, and with offsets 0, 1, 2…
+/// These records in a new batch: with the topic's codec, and with offsets 0, 1, 2…
 fn rebuild(
     sent: &BatchSlice<'_>,
     header: BatchHeader,

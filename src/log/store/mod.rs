@@ -146,7 +146,7 @@ impl StoreError {
         }
     }
 
-    /// The same as an I/O error, for callers that distinguish a full disk from a read-only one by the
+    /// This error as an I/O error, for callers that distinguish a full disk from a read-only one by the
     /// operating system's code.
     pub fn to_io_error(&self) -> std::io::Error {
         match self {

@@ -24,10 +24,10 @@ const MAX_LINES: usize = 5;
 /// What a check of a change found.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Check {
-    /// It applies safely.
+    /// The change applies safely.
     #[default]
     Safe,
-    /// It applies, in part or with a loss that the Topic allows.
+    /// The change applies, in part or with a loss that the Topic allows.
     Notable,
     /// An apply would leave the Topic not ready.
     Blocked,

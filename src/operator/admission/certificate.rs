@@ -29,7 +29,7 @@ const FILES: [&str; 2] = ["tls.crt", "tls.key"];
 /// Why there is no certificate.
 #[derive(Debug, thiserror::Error)]
 pub enum CertificateError {
-    /// It cannot be made.
+    /// The certificate cannot be made.
     #[error("make a certificate: {0}")]
     Make(#[from] rcgen::Error),
     /// A file cannot be read.
@@ -115,7 +115,7 @@ impl PemCertificate {
         })
     }
 
-    /// The same, ready to be shown.
+    /// This certificate, ready to be shown.
     pub(crate) fn issued(&self) -> Result<Issued, CertificateError> {
         let no_pem = |error| CertificateError::File(format!("a stored certificate is no PEM: {error}"));
         let certificate = CertificateDer::from_pem_slice(self.certificate.as_bytes()).map_err(no_pem)?;

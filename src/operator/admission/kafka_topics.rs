@@ -105,7 +105,7 @@ impl Reviewed {
         Self::without_hold(check::invalid(errors), cluster)
     }
 
-    /// It is not known yet whether a KafkaCluster guards the object, and so whether a hold would ever end.
+    /// Whether a KafkaCluster guards the object is not known yet, and so neither whether a hold would ever end.
     fn starting() -> Self {
         let why = "the operator has not listed its KafkaClusters yet; try again";
         Self::with_verdict(

@@ -9,7 +9,7 @@ use tidemark_net::secret::{Secret, read_token};
 
 #[derive(Debug, Clone)]
 pub enum ControlToken {
-    /// It is read for each request, so a rotated one is picked up without a restart.
+    /// The file is read for each request, so a rotated one is picked up without a restart.
     File(PathBuf),
     /// The token of a server in this process.
     Fixed(Secret),

@@ -61,7 +61,7 @@ pub struct ControlClient {
     observed_within: Duration,
     listened_within: Duration,
     hang: Arc<Hang>,
-    /// That of the latest request which brought one, with the time at which the request began.
+    /// The demand of the latest request which brought one, with the time at which the request began.
     volume_demand: Arc<Mutex<Option<(Instant, AllTopics)>>>,
     http: HttpClient,
     /// What the API answers for, as far as the console is concerned.
@@ -117,7 +117,7 @@ impl ControlClient {
         Self::trusting(address, token_file, None).map_err(StorageError::InvalidAnswer)
     }
 
-    /// The same, trusting the PEM certificates of `roots` instead of those of the system.
+    /// This client, trusting the PEM certificates of `roots` instead of those of the system.
     ///
     /// # Errors
     /// An invalid address; no usable certificate; `roots` for an address without TLS.
@@ -147,7 +147,7 @@ impl ControlClient {
         })
     }
 
-    /// The same for a Kafka cluster behind the read-only API of an operator, which has events only if it leads.
+    /// This client for a Kafka cluster behind the read-only API of an operator, which has events only if it leads.
     #[doc(hidden)]
     #[must_use]
     pub fn of_cluster(mut self, is_leader: bool) -> Self {
@@ -170,13 +170,13 @@ impl ControlClient {
         Self { token, ..self }
     }
 
-    /// The same for a command that takes its token file by another flag.
+    /// This client for a command that takes its token file by another flag.
     #[must_use]
     pub fn with_token_flag(self, token_flag: &'static str) -> Self {
         Self { token_flag, ..self }
     }
 
-    /// The same with another deadline for each call.
+    /// This client with another deadline for each call.
     #[must_use]
     pub fn with_deadline(mut self, deadline: Duration) -> Self {
         self.deadline = deadline;

@@ -17,7 +17,7 @@ use tidemark_core::storage::{Backend, Storage, StorageError};
 /// How the storage behaves.
 #[derive(Debug, Default)]
 pub struct Behaviour {
-    /// It stands for a Kafka cluster.
+    /// The fake stands for a Kafka cluster.
     pub is_kafka: bool,
     /// The engine is unreachable.
     pub away: bool,

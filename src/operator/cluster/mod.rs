@@ -90,9 +90,9 @@ pub struct Shared {
 /// What a worker does with its cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WorkerRole {
-    /// It applies Topics and writes statuses.
+    /// The worker applies Topics and writes statuses.
     Leader,
-    /// It only reads, to answer questions.
+    /// The worker only reads, to answer questions.
     Standby,
 }
 
@@ -117,7 +117,7 @@ struct ClusterWorker {
     index: Arc<KafkaTopicIndex>,
     writer: Arc<KafkaTopicWriter>,
     stop: CancellationToken,
-    /// It ends with this value, so that no worker outlives the lease.
+    /// The task ends with this value, so that no worker outlives the lease.
     task: AbortOnDropHandle<()>,
 }
 

@@ -69,7 +69,7 @@ pub(super) struct StatusRecords {
     pub shared: Shared,
     /// The KafkaCluster.
     pub cluster: Owner,
-    /// It has the pending deletions, whose Topics are gone.
+    /// The KafkaCluster's status has the pending deletions, whose Topics are gone.
     pub status: Arc<StatusWriter>,
 }
 

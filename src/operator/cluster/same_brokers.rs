@@ -112,7 +112,7 @@ pub enum TopicClaim {
     Same,
     /// Another topic of that name, or none that it may have.
     Other,
-    /// It may, for this reason.
+    /// The Topic may, for this reason.
     Possible(String),
 }
 

@@ -35,7 +35,7 @@ pub fn routes_of<S: Storage + InspectStorage>(storage: Arc<S>) -> Router {
     Router::new().nest("/api", v1_routes_of(storage))
 }
 
-/// The same as `/v1/…`, as the control API of an engine has them.
+/// The routes of one storage as `/v1/…`, as the control API of an engine has them.
 pub fn v1_routes_of<S: Storage + InspectStorage>(storage: Arc<S>) -> Router {
     routes(Arc::new(move |_| Ok(Arc::clone(&storage))))
 }

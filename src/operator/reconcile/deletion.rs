@@ -109,7 +109,7 @@ fn before_rename(topic: &Topic) -> Option<Topic> {
     })
 }
 
-/// The same resource with `deletionPolicy: Retain`, which does not depend on the engine.
+/// This resource with `deletionPolicy: Retain`, which does not depend on the engine.
 fn retained(topic: &Topic) -> Topic {
     let mut topic = topic.clone();
     topic.spec.deletion_policy = Some(DeletionPolicy::Retain);

@@ -21,7 +21,7 @@ const MAX_CONCURRENT_DELETIONS: usize = 32;
 /// Why a topic stays although its delay is over.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DeletionBlocker {
-    /// That ends the deletion, also where this Topic does not get the topic: its own removal must not delete it.
+    /// A Topic that declares the topic ends the deletion, also where this Topic does not get the topic: its own removal must not delete it.
     #[error("Topic {0} declares it")]
     Declared(String),
     /// The deletion waits.

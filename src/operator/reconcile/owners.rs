@@ -5,11 +5,11 @@ use tidemark_resource::topic::Topic;
 /// Whether a resource still exists.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Existence {
-    /// It does, with this uid.
+    /// The resource exists, with this uid.
     Exists,
-    /// It does not, or another resource has its name.
+    /// The resource does not exist, or another one has its name.
     Gone,
-    /// It does not, and has not let go of its topic: the resource that declares the topic now takes it over.
+    /// The resource does not exist, and has not let go of its topic: the resource that declares the topic now takes it over.
     Moved,
     Unknown(String),
 }

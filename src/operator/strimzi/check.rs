@@ -27,12 +27,12 @@ pub enum InvalidKafkaTopic {
     /// Its KafkaCluster does not fit the definition.
     #[error("{}", .0.message)]
     UnreadableCluster(NotApplied),
-    /// It does not fit its own definition.
+    /// The KafkaTopic does not fit its own definition.
     #[error("{0}")]
     Unreadable(String),
     #[error("{}", listed(.0.iter().map(|error| format!("{}: {}", error.field, error.message))))]
     Fields(Vec<ValidationError>),
-    /// It weakens the readers that its KafkaCluster binds.
+    /// The KafkaTopic weakens the readers that its KafkaCluster binds.
     #[error("{0}")]
     WeakensBinding(String),
     /// Its readers are invalid together with those of its KafkaCluster.

@@ -50,13 +50,13 @@ pub(crate) struct KafkaTopicWrite<'a> {
 /// The answer to a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum ReviewOutcome {
-    /// It is stored as it is.
+    /// The KafkaTopic is stored as it is.
     Allow,
-    /// It is stored with these annotations, which make no hold.
+    /// The KafkaTopic is stored with these annotations, which make no hold.
     Release(Annotations),
-    /// It is stored with these annotations, which make a hold.
+    /// The KafkaTopic is stored with these annotations, which make a hold.
     Hold(Annotations),
-    /// It is refused.
+    /// The write is refused.
     Deny,
 }
 
@@ -73,7 +73,7 @@ pub(crate) fn scope(object: &DynamicObject) -> Option<KafkaTopicScope> {
 pub(crate) enum Propagation {
     /// Nothing, unless it has a finalizer.
     Background,
-    /// It adds a finalizer and sets `deletionTimestamp`, or may do so.
+    /// The deletion adds a finalizer and sets `deletionTimestamp`, or may do so.
     Other,
 }
 
@@ -264,7 +264,7 @@ impl<'a> KafkaTopicWrite<'a> {
             .is_some_and(|old| self.keeps_spec_of(old) && (is_held(old) || is_held(self.new)))
     }
 
-    /// The same spec keeps the text of its hold: figures that move would show as a diff at every apply.
+    /// An unchanged spec keeps the text of its hold: figures that move would show as a diff at every apply.
     fn held(self, verdict: &Verdict) -> Annotations {
         let mut annotations = hold::held(self.new.annotations(), verdict);
         let before = self.old.filter(|old| self.keeps_spec_of(old) && is_held(old));

@@ -17,7 +17,7 @@ impl AcceptedLoss {
         self.offer(topic, spent, step, verdict);
     }
 
-    /// The same for a KafkaTopic, in whose terms it also puts the verdict.
+    /// Offers the acceptance for a KafkaTopic, in whose terms it also puts the verdict.
     pub fn offer_on_kafka_topic(&self, topic: &Topic, spent: &[String], verdict: &mut Verdict) {
         verdict.rename_fields_for(Audience::KafkaTopic);
         let step = self.step(("KafkaTopic", true), topic, spent, verdict);

@@ -43,7 +43,7 @@ impl AcceptedLoss {
         Some(written).filter(|written| (1..=MAX_ACCEPTANCE_BYTES).contains(&written.to_string().len()))
     }
 
-    /// The same with the values as the storage of a Topic has them.
+    /// This acceptance with the values as the storage of a Topic has them.
     pub(super) fn canonical_for(&self, topic: &Topic) -> Self {
         let target = Target::for_topic(topic);
         let canonical = |word: &str| {

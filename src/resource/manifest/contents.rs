@@ -60,7 +60,7 @@ pub enum Meaning {
     /// Only a plan reads it; `run` skips it.
     KafkaCluster(Skipped),
     Kustomization(Kustomization),
-    /// It has no bearing on topics.
+    /// The document has no bearing on topics.
     Unrelated,
 }
 

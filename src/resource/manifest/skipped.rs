@@ -67,7 +67,7 @@ impl fmt::Display for Subject {
 /// What a plan has to tell apart among what is skipped.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SkippedKind {
-    /// It sets defaults of brokers, which a plan can check in another way.
+    /// The document sets defaults of brokers, which a plan can check in another way.
     BrokerDefaults,
     /// The topic of another operator, which need not be one of Kafka.
     OtherTopic {

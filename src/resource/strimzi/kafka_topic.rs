@@ -98,7 +98,7 @@ impl StrimziHandling {
 #[derive(Debug, Clone, PartialEq)]
 pub struct StrimziTopic {
     pub handling: StrimziHandling,
-    /// The same as a Topic: readers from the annotation, and the `deletionPolicy` that Strimzi follows.
+    /// The KafkaTopic as a Topic: readers from the annotation, and the `deletionPolicy` that Strimzi follows.
     pub topic: Topic,
     /// What it asks for. Strimzi also removes every setting of the topic that is not in here.
     pub desired: DesiredTopic,

@@ -47,12 +47,12 @@ pub struct StrimziSpec {
 /// What becomes of a change of a KafkaTopic that the guard blocks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum StrimziEffect {
-    /// It goes through with a warning.
+    /// The change goes through with a warning.
     Warn,
-    /// It is admitted, and paused until no reader is at risk.
+    /// The change is admitted, and paused until no reader is at risk.
     #[default]
     Hold,
-    /// It is refused.
+    /// The change is refused.
     Deny,
 }
 

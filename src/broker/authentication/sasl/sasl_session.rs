@@ -41,7 +41,7 @@ pub enum SaslOutcome {
     /// The next frame belongs to this session too.
     Continue,
     Authenticated(Authenticated),
-    /// It is closed; first the client acknowledges if `SaslSession::awaits_acknowledgement`.
+    /// The connection is closed; first the client acknowledges if `SaslSession::awaits_acknowledgement`.
     Failed(AuthenticationError),
 }
 

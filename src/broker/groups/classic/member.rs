@@ -40,7 +40,7 @@ pub struct ClassicMember {
     pub(super) assignment: Bytes,
     pub(super) awaiting_join: Option<Token>,
     pub(super) awaiting_sync: Option<Token>,
-    /// It has not been answered yet, so it does not know its id and cannot send heartbeats.
+    /// The member has not been answered yet, so it does not know its id and cannot send heartbeats.
     pub(super) is_new: bool,
     /// When it is removed unless it sends a request, monotonic.
     pub(super) deadline_ms: Option<i64>,

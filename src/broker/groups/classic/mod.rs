@@ -145,7 +145,7 @@ impl ClassicGroup {
         sum(self.members.values().map(|member| member.assignment.len()))
     }
 
-    /// It has no member, and no member id is given out.
+    /// The group has no member, and no member id is given out.
     pub(super) fn is_unused(&self) -> bool {
         self.state == ClassicGroupState::Empty && self.members.is_empty() && self.pending_join.is_empty()
     }

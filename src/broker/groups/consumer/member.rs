@@ -19,7 +19,7 @@ pub(super) const AWAY: i32 = -2;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum MemberState {
     Stable,
-    /// It must revoke partitions first (`UNREVOKED_PARTITIONS`).
+    /// The member must revoke partitions first (`UNREVOKED_PARTITIONS`).
     Unrevoked,
     /// Partitions of its target still belong to other members (`UNRELEASED_PARTITIONS`).
     Unreleased,

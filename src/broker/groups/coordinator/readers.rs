@@ -32,7 +32,7 @@ pub struct GroupReader {
     pub subscribed: bool,
     /// A member did, and its interest has not expired. A throw-away group without commits ends with its members.
     pub subscribed_last: bool,
-    /// It has a UUID for a name and has run more than once, so it is no throw-away group.
+    /// The group has a UUID for a name and has run more than once, so it is no throw-away group.
     pub has_come_back: bool,
     /// Number of partitions the topic had when the group first committed on it.
     pub partitions_at_first: Option<i32>,

@@ -64,7 +64,7 @@ impl<'a, C: ClusterClient> ClusterPlanner<'a, C> {
         })
     }
 
-    /// The same, for Topics that `tidemark apply` applies.
+    /// This planner, for Topics that `tidemark apply` applies.
     #[must_use]
     pub(crate) fn for_command(self) -> Self {
         let applier = Applier::Command;

@@ -145,7 +145,7 @@ impl KafkaClusters {
         }
     }
 
-    /// The same for the manifests that a plan of Terraform applies.
+    /// Gives the manifests that a plan of Terraform applies the defaults of their clusters.
     pub(super) fn bind_planned(&self, item: &mut PlanItem) {
         let bind = |declared: &mut Declared| self.bind(&DeploymentId::Files, declared);
         let (PlanItem::Declared(declared)

@@ -73,7 +73,7 @@ impl PlanOutput {
         self.heading_with(str::to_owned)
     }
 
-    /// The same, with each name as `quote` writes it.
+    /// The heading, with each name as `quote` writes it.
     pub(crate) fn heading_with(&self, quote: fn(&str) -> String) -> String {
         let mut parts = planned::counts(&self.planned);
         if !self.errors.is_empty() {

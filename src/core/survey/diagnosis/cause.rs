@@ -8,7 +8,7 @@ pub(super) struct LogCause {
     pub until_ms: Option<i64>,
     /// The bytes of the largest replica that the next pass removes.
     pub due_bytes: i64,
-    /// Those that go beyond them once the declared trim has caught up.
+    /// The bytes that go beyond them once the declared trim has caught up.
     pub pending_trim_bytes: i64,
 }
 

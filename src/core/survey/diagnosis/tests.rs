@@ -55,7 +55,7 @@ fn topic(name: &str, records: i64, read: i64, retention_days: i64) -> TopicSurve
     with_ages(topic)
 }
 
-/// The same topic, with the offsets that a survey lists for it.
+/// This topic, with the offsets that a survey lists for it.
 fn with_ages(mut topic: TopicSurvey) -> TopicSurvey {
     let ages = Diagnosis::ages_needed(&topic, None);
     let log = &mut topic.partitions[0];
@@ -201,7 +201,7 @@ fn no_trim_deletes_much_of_the_active_segment_for_a_small_closed_one() {
     assert!(!format!("{:?}", grown(160)).contains("trim."));
 }
 
-/// The same topic, whose Topic has a blocked change to this value.
+/// This topic, whose Topic has a blocked change to this value.
 fn with_blocked(topic: TopicSurvey, key: &str, value: i64) -> TopicSurvey {
     TopicSurvey {
         managed_by: Some(ManagedBy {

@@ -91,7 +91,7 @@ enum FirstSegment {
     Young,
     /// Older than `olderThan`, and it ends before this offset.
     Old(i64),
-    /// It has timestamps of the future, which may be ignored.
+    /// The segment has timestamps of the future, which may be ignored.
     Undecided,
 }
 

@@ -44,7 +44,7 @@ impl Jaas {
         names.iter().find_map(|name| self.options.remove(*name))
     }
 
-    /// The same with the key and line of `sasl.jaas.config`, for an error.
+    /// The first of these options that is there, with the key and line of `sasl.jaas.config`, for an error.
     fn take_located(&mut self, names: &[&str]) -> Option<Property> {
         let value = self.take(names)?;
         self.property

@@ -39,9 +39,9 @@ pub struct RegisterEdit {
     needs_register: bool,
     /// The topics that they are about.
     pub topics: BTreeSet<String>,
-    /// Those of them that are protected less afterwards.
+    /// The topics that are protected less afterwards.
     pub weakened: BTreeSet<String>,
-    /// Those of them that keep the rules of another resource without a running manager, each with that resource.
+    /// The topics that keep the rules of another resource without a running manager, each with that resource.
     pub with_other_rules: BTreeSet<(String, String)>,
 }
 

@@ -106,7 +106,7 @@ impl Trimmer<'_> {
             .part(topic, |state| state.observed.trim.as_deref_mut())
     }
 
-    /// The same, unless `state` has another topic of this name.
+    /// The memory of a topic, unless `state` has another topic of this name.
     fn memory_in(&self, state: &ClusterState, topic: &str) -> Option<MappedMutexGuard<'_, TrimMemory>> {
         let id = state.metadata(topic)?.id;
         self.0

@@ -8,7 +8,7 @@ use super::*;
 
 const DAY: i64 = 86_400_000;
 
-/// It is retention that moves the log starts in these tests.
+/// Retention is what moves the log starts in these tests.
 fn all_expired(known: &mut LastPositions) -> &mut LastPositions {
     for group in known.groups.values_mut() {
         group.expiries.0 = group.positions.keys().map(|partition| (*partition, 0)).collect();

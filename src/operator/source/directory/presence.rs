@@ -306,7 +306,7 @@ pub fn invalid(file: &str, error: Option<&ValidationError>) -> NotApplied {
     NotApplied::new(Reason::Invalid, format!("{file}: {error}"))
 }
 
-/// The same where the file does not say which Topics it declares.
+/// Why a Topic is not ready where the file does not say which Topics it declares.
 pub fn unreadable(scan: &Scan, file: &str) -> Option<NotApplied> {
     let error = scan.errors.get(file).and_then(|errors| errors.first());
     scan.unreadable.contains(file).then(|| invalid(file, error))

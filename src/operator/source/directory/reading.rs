@@ -163,7 +163,7 @@ impl DirectoryReader {
         }
     }
 
-    /// The same, which reads this file of rules too.
+    /// This reader, which reads this file of rules too.
     pub fn with_rules(self, rules_file: Option<PathBuf>) -> Self {
         Self { rules_file, ..self }
     }

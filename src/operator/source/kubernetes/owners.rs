@@ -107,7 +107,7 @@ const DEFINITION_REMOVED: &str = "the Topic CRD is being removed";
 pub(super) enum Successor {
     None,
     Declares(String),
-    /// It is being deleted itself.
+    /// The successor is being deleted itself.
     IsDeleted(String),
     /// A sentence with its name, and why that is not certain.
     MayDeclare(String),

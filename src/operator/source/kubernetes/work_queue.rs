@@ -17,7 +17,7 @@ const MAX_WAIT: Duration = Duration::from_secs(180 * 86_400);
 /// The Topics that share a limit, so that a slow backend delays no other.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) enum Lane {
-    /// Those of the engine, and those whose Kafka cluster is not connected.
+    /// The Topics of the engine, and those whose Kafka cluster is not connected.
     Default,
     Cluster(Key),
 }

@@ -20,7 +20,7 @@ pub struct Piece<'a> {
 enum PieceForm {
     Json,
     Yaml,
-    /// It begins with a line that has more than `---`.
+    /// The piece begins with a line that has more than `---`.
     AfterBadSeparator,
 }
 

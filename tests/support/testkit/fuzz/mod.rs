@@ -189,7 +189,7 @@ pub fn side_files(bytes: &[u8]) {
         }
         if let Ok(id) = checkpoints::parse_topic_id(text) {
             assert_eq!(
-                tidemark_core::names::parse_id(&checkpoints::format_id(id)),
+                tidemark_core::names::parse_id(&tidemark_core::names::format_id(id)),
                 Ok(id)
             );
         }

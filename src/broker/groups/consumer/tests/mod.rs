@@ -41,7 +41,7 @@ struct Consumer {
     epoch: i32,
     owned: BTreeSet<i32>,
     instance: Option<StrBytes>,
-    /// It missed an answer, so it sends all fields once more.
+    /// The consumer missed an answer, so it sends all fields once more.
     in_full: bool,
 }
 

@@ -23,7 +23,7 @@ mod search;
 pub struct WrittenLimits {
     /// As messages name it.
     file: String,
-    /// The same on both sides of a change.
+    /// A hash that is equal on both sides of a change.
     identity: u64,
     is_terraform: bool,
     limits: Vec<WrittenLimit>,
@@ -58,7 +58,7 @@ enum LimitSubject {
 /// What the line of a limit does with it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Statement {
-    /// It holds for as long as it is written.
+    /// The limit holds for as long as it is written.
     Declares,
     /// A command gives it to a new topic.
     Creates,

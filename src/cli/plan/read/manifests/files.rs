@@ -21,7 +21,7 @@ use crate::plan::read::terraform::document as terraform;
 pub(crate) const STANDARD_INPUT: &str = "-";
 /// What Terragrunt calls the plan of each unit below its `--json-out-dir`.
 const TERRAGRUNT_PLAN: &str = "tfplan.json";
-/// The same below its `--out-dir`.
+/// What Terragrunt calls the plan of each unit below its `--out-dir`.
 const TERRAGRUNT_SAVED_PLAN: &str = "tfplan.tfplan";
 /// The folder of the units of a `terragrunt.stack.hcl`.
 const TERRAGRUNT_STACK: &str = ".terragrunt-stack";

@@ -23,9 +23,9 @@ const MAX_MESSAGE: usize = 600;
 /// What the kustomizations mean for a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Inclusion {
-    /// It counts as a part of what is rendered.
+    /// The file counts as a part of what is rendered.
     Used,
-    /// It is below a kustomization, and no overlay leads to it.
+    /// The file is below a kustomization, and no overlay leads to it.
     LeftOut,
     Outside,
 }

@@ -109,7 +109,7 @@ fn simplified(path: PathBuf) -> PathBuf {
     }
 }
 
-/// That of a submodule is the one around it.
+/// The repository of a submodule is the one around it.
 fn repository(file: &Path) -> PathBuf {
     let folder = identity(folder(file));
     let mut found = None;
@@ -245,7 +245,7 @@ impl Overlay {
         None
     }
 
-    /// That of the folder which `item` of `file` names.
+    /// The kustomization of the folder which `item` of `file` names.
     fn kustomization_in(&mut self, path: &Path, file: &Path, item: &Node) -> Option<PathBuf> {
         let mut names = FILE_NAMES.iter().map(|name| path.join(name));
         let found = names.find(|file| file.is_file());

@@ -32,7 +32,7 @@ type ClusterLabels = BTreeMap<String, String>;
 pub enum TerraformAction {
     /// Also a resource that only has a new address.
     Keep,
-    /// It leaves the state, and its topic stays.
+    /// The resource leaves the state, and its topic stays.
     Forget,
     Create,
     Update,

@@ -29,7 +29,7 @@ enum SettingsFormat {
 /// What an apply does with a setting that the resource lacks. Where that is not known, all count as reset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RemovedKey {
-    /// It is reset, even if the resource never had it.
+    /// The setting is reset, even if the resource never had it.
     ResetWithAllOthers,
     Reset,
     Stays,
