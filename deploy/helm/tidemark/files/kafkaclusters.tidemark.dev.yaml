@@ -892,7 +892,7 @@ spec:
                             description: The id of the group.
                             type: string
                           renewedAfterMs:
-                            description: The same of a commit that has renewed its offsets. Offsets that go soon after it were deleted.
+                            description: A time before a commit that has renewed its offsets. Offsets that go soon after it were deleted.
                             format: int64
                             nullable: true
                             type: integer
