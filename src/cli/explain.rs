@@ -19,6 +19,15 @@ const GUARANTEE: &str = concat!(
     "\n",
     include_str!("../../docs/reference/limits.md")
 );
+const GUARD: &str = include_str!("../../docs/explanation/guard.md");
+const TOPICS: &str = include_str!("../../docs/how-to/topics.md");
+/// Words that messages use, each with the page and the heading that explain it.
+const WORDS: [(&str, &str, &str); 4] = [
+    ("accept-loss", TOPICS, "Accept one loss"),
+    ("headroom", GUARD, "The safety margin"),
+    ("probation", GUARD, "Probation"),
+    ("trim", include_str!("../../docs/explanation/deletion.md"), "Trim"),
+];
 /// A section for each event, whose heading has its names.
 const EVENTS: &str = include_str!("../../docs/reference/events.md");
 
@@ -28,7 +37,7 @@ const EVENTS: &str = include_str!("../../docs/reference/events.md");
     after_help = "Examples:\n  tidemark explain SlowReader\n  tidemark explain RecordsLost\n  tidemark explain guarantee"
 )]
 pub struct Explain {
-    /// A condition's reason, an event, or the word `guarantee`; without it, all are listed
+    /// A condition's reason, an event, or a word such as `guarantee` or `trim`; without it, all are listed
     #[arg(add = ArgValueCandidates::new(|| candidates(pages().map(|(name, _)| name.to_owned()))))]
     reason: Option<String>,
 }
@@ -52,7 +61,7 @@ impl Explain {
     }
 }
 
-/// Every page by its name: reasons, events and the guarantee.
+/// Every page by its name: reasons, events, words and the guarantee.
 fn pages() -> impl Iterator<Item = (&'static str, String)> {
     let reasons = Reason::ALL
         .iter()
@@ -61,7 +70,15 @@ fn pages() -> impl Iterator<Item = (&'static str, String)> {
         let names = section.lines().next().unwrap_or_default().split(", ");
         names.map(move |name| (name, format!("# {section}")))
     });
-    reasons.chain(events).chain([("guarantee", GUARANTEE.to_owned())])
+    let words = WORDS.into_iter().filter_map(|(word, page, heading)| {
+        let mut sections = page.split("\n## ");
+        let section = sections.find(|section| section.lines().next() == Some(heading))?;
+        Some((word, format!("# {section}")))
+    });
+    reasons
+        .chain(events)
+        .chain(words)
+        .chain([("guarantee", GUARANTEE.to_owned())])
 }
 
 #[cfg(test)]
@@ -69,6 +86,17 @@ mod tests {
     use tidemark_core::contract::EventKind;
 
     use super::*;
+
+    #[test]
+    fn every_word_has_its_section() {
+        for (word, _, heading) in WORDS {
+            let found = pages().find(|(name, _)| name.eq_ignore_ascii_case(word));
+            assert!(
+                found.is_some_and(|(_, page)| page.starts_with(&format!("# {heading}\n"))),
+                "{word}"
+            );
+        }
+    }
 
     #[test]
     fn every_event_has_one_page() {

@@ -99,7 +99,7 @@ enum Command {
     Status(status::Status),
     /// Print the CustomResourceDefinitions of Topic and KafkaCluster
     Crd(crd::Crd),
-    /// Explain a reason, an event or the guarantee
+    /// Explain a reason, an event, a word or the guarantee
     Explain(explain::Explain),
     /// Inspect partition directories of Tidemark or Kafka
     Inspect(inspect::Inspect),

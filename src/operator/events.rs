@@ -1,12 +1,13 @@
 //! Kubernetes events about a Topic. They report changes of a verdict; states are conditions.
 use tidemark_core::contract::{EngineEvent, EventKind, Outcome, Verdict};
+use tidemark_core::decision::deciding_in_words;
 use tidemark_core::reason::{Reason, Severity};
 use tidemark_core::storage::StorageError;
 use tidemark_core::text::truncated;
 use tidemark_resource::conditions::{
     CAPACITY_OK, MAX_AGE_OK, MAX_NOTE_BYTES, READY, RETENTION_APPLIED, TRIM_ACTIVE,
 };
-use tidemark_resource::status::{Condition, TopicStatus};
+use tidemark_resource::status::{Condition, StatusPlan, TopicStatus};
 
 use super::plan::ReconcilePlan;
 use super::status::Brief;
@@ -94,8 +95,8 @@ pub(crate) fn events(
         after.condition(kind).map(|new| (old, new))
     };
     if let Some((old, new)) = changed(RETENTION_APPLIED) {
-        let was_pending = before.is_some_and(|status| status.plan.is_some());
-        all.extend(retention(old, new, was_pending, applied).map(|event| event.shortened_to(brief)));
+        let pending = before.and_then(|status| status.plan.as_ref());
+        all.extend(retention(old, new, pending, applied).map(|event| event.shortened_to(brief)));
     }
     if let Some((old, new)) = changed(READY) {
         all.extend(not_ready(old, new));
@@ -132,12 +133,12 @@ fn new_reason(old: Option<&Condition>, new: &Condition, action: &'static str) ->
 fn retention(
     old: Option<&Condition>,
     new: &Condition,
-    was_pending: bool,
+    pending: Option<&StatusPlan>,
     applied: bool,
 ) -> Option<TopicEvent> {
     let same_generation = old.is_some_and(|old| old.observed_generation == new.observed_generation);
     let same = same_generation && old.is_some_and(|old| old.reason == new.reason && old.status == new.status);
-    let was_under_way = was_pending && old.is_some_and(|old| old.reason == Reason::Progressing);
+    let was_under_way = pending.is_some() && old.is_some_and(|old| old.reason == Reason::Progressing);
     match (new.status.as_str(), new.known_reason()) {
         ("False", reason) if reason.severity() == Severity::Blocked && !same => {
             Some(TopicEvent::warning("Refused", "Apply", &new.message))
@@ -145,11 +146,19 @@ fn retention(
         ("False", reason @ Reason::Clamped) if !same => {
             Some(TopicEvent::normal(reason.as_str(), "Apply", &new.message))
         }
-        ("True", _) if was_pending && !was_under_way && same_generation => Some(TopicEvent::normal(
-            "Resumed",
-            "Apply",
-            "the blocked change is applied",
-        )),
+        ("True", _)
+            if let Some(pending) = pending
+                && !was_under_way
+                && same_generation =>
+        {
+            let changes = deciding_in_words(&pending.changes);
+            let note = format!("the blocked change is applied: {changes}");
+            Some(TopicEvent::normal(
+                "Resumed",
+                "Apply",
+                note.trim_end_matches([':', ' ']),
+            ))
+        }
         ("True", _) if (applied || was_under_way) && !same => Some(TopicEvent::normal(
             Reason::Applied.as_str(),
             "Apply",

@@ -108,7 +108,7 @@ pub fn lossy(topics: &[&TopicOnDisk], lines: CommandLines<'_>) -> Option<StepLis
             false => String::new(),
         };
         let mut effect = format!(
-            "{}: deleting its unread records too raises the promised saving by {}; {}; the limit is {}{caution}.",
+            "{}: this frees {} more; {}; the limit is {}{caution}.",
             topic.name,
             about_bytes(bytes),
             losses.join("; "),

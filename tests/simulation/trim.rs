@@ -15,7 +15,7 @@ fn a_wrong_reset_can_be_undone_for_a_headroom() {
         simulation.wait(59).await;
         assert_eq!(simulation.log_start(0), 0);
         assert!(observe(simulation).await.trim.unwrap().waiting_until_ms.is_some());
-        assert_trim(simulation, Reason::TrimWaiting, "observed for 1m").await;
+        assert_trim(simulation, Reason::TrimWaiting, "trim starts after 20").await;
         simulation.wait(35).await;
         assert_eq!(simulation.log_start(0), 2);
         assert_trim(simulation, Reason::KeptForReader, "billing").await;

@@ -68,7 +68,7 @@ enum PluginCommand {
     /// Check which unread records manifests would delete; changes nothing
     #[command(after_help = "Example:\n  kustomize build . | kubectl tidemark plan -f -")]
     Plan(PlanView),
-    /// Explain a reason, an event or the guarantee
+    /// Explain a reason, an event, a word or the guarantee
     #[command(after_help = "Example:\n  kubectl tidemark explain SlowReader")]
     Explain(Explain),
     /// Show what happened to topics: changes, blocked changes, losses

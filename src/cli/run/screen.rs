@@ -138,8 +138,13 @@ pub fn line(report: &SourceReport, columns: Option<usize>) -> Option<String> {
         SourceReport::InvalidManifest { file, error } => (true, format!("{file}: {error}")),
         SourceReport::ErrorsFixed { file, exists: true } => (false, format!("{file}: valid again")),
         SourceReport::ErrorsFixed { file, exists: false } => (false, format!("{file}: removed")),
-        SourceReport::TopicEvent { topic, event } => {
-            let (topic, note) = (short(topic), note(topic, &event.note));
+        SourceReport::TopicEvent {
+            topic,
+            topic_name,
+            event,
+        } => {
+            let note = note(topic, &event.note);
+            let topic = for_clients(topic, topic_name.as_deref());
             match event.warning {
                 true => (true, format!("{topic}: {}: {note}", event.reason)),
                 false => (false, format!("{topic}: {note}")),
@@ -147,7 +152,11 @@ pub fn line(report: &SourceReport, columns: Option<usize>) -> Option<String> {
         }
         SourceReport::Status { topic, status } => (
             false,
-            format!("{}: {}", for_clients(topic, status), status_line(status)?),
+            format!(
+                "{}: {}",
+                for_clients(topic, status.topic_name.as_deref()),
+                status_line(status)?
+            ),
         ),
         SourceReport::Gone { topic } => (false, format!("{}: removed", short(topic))),
         SourceReport::Storage { reachable: true, .. } => return None,
@@ -169,8 +178,8 @@ fn short(topic: &str) -> &str {
 }
 
 /// A Topic, led by the name that clients use where that is another one.
-fn for_clients(topic: &str, status: &TopicStatus) -> String {
-    match status.topic_name.as_deref() {
+fn for_clients(topic: &str, topic_name: Option<&str>) -> String {
+    match topic_name {
         Some(name) if topic.rsplit('/').next() != Some(name) => format!("{name} (Topic {})", short(topic)),
         _ => short(topic).to_owned(),
     }

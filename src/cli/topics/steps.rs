@@ -98,7 +98,7 @@ mod tests {
         };
         let page = last(&orders(Some(spec), true));
         for part in [
-            "promised saving by 2.0 MiB; group billing would lose up to 7 records, or all 9 unread ones if",
+            "this frees 2.0 MiB more; group billing would lose up to 7 records, or all 9 unread ones if",
             "stop it first",
             r#"undo: kubectl --namespace shop patch"#,
             "retention.ms=3600000 segment.ms=600000",

@@ -1,7 +1,8 @@
 //! Why trim deletes nothing although no obstacle and no reader is in its way.
 use crate::contract::ObservedTrim;
 use crate::reason::Reason;
-use crate::units::show_duration_ms;
+use crate::text;
+use crate::units::{MINUTE_MS, rounded_up};
 
 /// What stops trim on one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,18 +47,17 @@ impl ObservedTrim {
         }
     }
 
-    /// Reports the wait of one window after a start or an edit, where records would go without it.
-    pub fn waits_for(&mut self, window_ms: i64) {
-        let mut partitions = self.partitions.iter();
-        let due = partitions.find(|found| found.start_after > found.log_start);
-        if let Some(due) = due
-            && self.is_active()
-        {
+    /// Reports the wait of one window after a start or an edit, where records would go without it. It ends at `until_ms`.
+    pub fn waits_until(&mut self, until_ms: i64) {
+        let is_due = self
+            .partitions
+            .iter()
+            .any(|found| found.start_after > found.log_start);
+        if is_due && self.is_active() {
+            // A status is written whenever its message changes.
             self.message = format!(
-                "partition {} is not trimmed yet: after a start or an edit of trim, readers are observed for \
-                 {}; if Tidemark restarts more often, lower spec.trim.readFor",
-                due.partition,
-                show_duration_ms(window_ms)
+                "trim starts after {}",
+                text::time(rounded_up(until_ms, MINUTE_MS))
             );
             self.reason = Reason::TrimWaiting;
         }

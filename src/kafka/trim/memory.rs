@@ -252,8 +252,8 @@ impl TrimMemory {
                 report.stalled_on(*partition, stall);
             }
         }
-        if let Some(settings) = self.known_settings().filter(|_| self.waiting_until_ms.is_some()) {
-            report.waits_for(trimmed.window_ms(settings));
+        if let Some(until_ms) = self.known_settings().and(self.waiting_until_ms) {
+            report.waits_until(until_ms);
         }
         report
     }

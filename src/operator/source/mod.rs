@@ -34,6 +34,8 @@ pub enum SourceReport {
     TopicEvent {
         /// `namespace/name`.
         topic: String,
+        /// The name of its topic, if the event is of a reconciliation.
+        topic_name: Option<String>,
         event: TopicEvent,
     },
     Status {
@@ -65,10 +67,10 @@ pub fn log(report: &SourceReport) {
         SourceReport::ErrorsFixed { file, exists: false } => {
             tracing::info!(file, "manifest was removed")
         }
-        SourceReport::TopicEvent { topic, event } if event.warning => {
+        SourceReport::TopicEvent { topic, event, .. } if event.warning => {
             tracing::warn!(topic, reason = event.reason, "{}", event.note);
         }
-        SourceReport::TopicEvent { topic, event } => {
+        SourceReport::TopicEvent { topic, event, .. } => {
             tracing::info!(topic, reason = event.reason, "{}", event.note)
         }
         SourceReport::Status { topic, status } => {

@@ -115,6 +115,7 @@ fn run_shows_a_terminal_what_it_does() {
     };
     shows(&format!("Kafka clients   {kafka}\n"));
     shows(&format!("  echo hello | kcat -b {kafka} -t Orders.v1 -P\n"));
+    shows("Orders.v1 (Topic orders): topic created");
     shows("Orders.v1 (Topic orders): Ready (Applied)");
     manifest("bad", "{config: {retention.ms: 1.5d}}");
     shows("! bad.yaml: line 4: spec.config.retention.ms:");

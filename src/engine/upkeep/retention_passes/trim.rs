@@ -211,8 +211,9 @@ impl Trimmer {
         let waits = windows.map(|window| window.wait_ms(now_ms, window_ms));
         let wait_ms = waits.min().unwrap_or(window_ms);
         if wait_ms > 0 {
-            trim.waiting_until_ms = Some(self.config.clock.wall_ms().saturating_add(wait_ms));
-            trim.waits_for(window_ms);
+            let until_ms = self.config.clock.wall_ms().saturating_add(wait_ms);
+            trim.waiting_until_ms = Some(until_ms);
+            trim.waits_until(until_ms);
         }
     }
 

@@ -39,7 +39,11 @@ impl<S: Backend> DirectorySource<S> {
         let overdue = self.overdue.get_or_insert_default();
         for (owner, event) in report_outcomes(outcomes, overdue) {
             let topic = shown(&(owner.namespace, owner.name));
-            (self.report)(SourceReport::TopicEvent { topic, event });
+            (self.report)(SourceReport::TopicEvent {
+                topic,
+                topic_name: None,
+                event,
+            });
         }
         if before.as_ref() != Some(overdue)
             && let Err(error) = self.records.write_overdue(overdue)

@@ -264,7 +264,11 @@ impl<S: Backend> DirectorySource<S> {
         for (key, topic) in self.undeclared.pause_if_due(storage, now_ms).await {
             keep(&self.records, &[(&key, &topic)]);
             let (topic, event) = (shown(&key), undeclared::event());
-            (self.report)(SourceReport::TopicEvent { topic, event });
+            (self.report)(SourceReport::TopicEvent {
+                topic,
+                topic_name: None,
+                event,
+            });
         }
     }
 
@@ -311,7 +315,11 @@ impl<S: Backend> DirectorySource<S> {
         }
         for key in &keys {
             let (topic, event) = (shown(key), reported.clone());
-            (self.report)(SourceReport::TopicEvent { topic, event });
+            (self.report)(SourceReport::TopicEvent {
+                topic,
+                topic_name: None,
+                event,
+            });
         }
     }
 
@@ -422,6 +430,7 @@ impl<S: Backend> DirectorySource<S> {
         for event in reconciliation.events {
             (self.report)(SourceReport::TopicEvent {
                 topic: shown(key),
+                topic_name: Some(entry.topic.topic_name().to_owned()),
                 event,
             });
         }
