@@ -12,6 +12,7 @@ use tokio::runtime::Runtime;
 use crate::outage::every_page_ages_and_recovers;
 use crate::scene::{DAY_MS, Scene, console_of, fresh, serving};
 use crate::support::kafka::Kafka;
+use crate::support::member::Member;
 use crate::support::ports::free_port;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::tidemark;
@@ -25,7 +26,7 @@ const DECLARED: [(&str, &str, &str, &str); 7] = [
     (
         "orders",
         "{retention.ms: 30d}",
-        "{retention.ms: 5d}, readers: {headroom: 12h}",
+        "{retention.ms: 5d}",
         "SlowReader",
     ),
     ("removed", "{retention.ms: 30d}", "{}", "SlowReader"),
@@ -52,7 +53,7 @@ struct Site<'a> {
     bootstrap: &'a str,
     console: &'a str,
     control: &'a str,
-    /// A `retention.ms` that reaches the next record of `billing` within its safety margin, but not now.
+    /// A `retention.ms` that reaches the next record of `billing` within a day, but not now.
     too_close: &'a str,
 }
 
@@ -216,7 +217,6 @@ impl Site<'_> {
         LARGE.into_iter().for_each(|topic| commit("sink", topic, 60));
         for (group, topic, offset) in [
             ("slow", "large-0", 10),
-            ("billing", "orders", 2),
             ("billing", "removed", 2),
             ("sink", "lowered", 10),
             ("job", "partial", 4),
@@ -224,6 +224,12 @@ impl Site<'_> {
         ] {
             commit(group, topic, offset);
         }
+        // A group whose member has left has stopped, however fresh its commit is.
+        runtime.block_on(async {
+            let member = Member::join_classic(&mut wire, "billing", "orders").await;
+            member.commit(&mut wire, 2).await;
+            member.leave(&mut wire).await;
+        });
 
         for (topic, _, edited, _) in DECLARED
             .into_iter()
@@ -306,6 +312,7 @@ impl Site<'_> {
             ["The Topic is Paused".to_owned()],
         )
         .unwrap();
+        // A stopped reader has a longer safety margin than the next pass.
         has(
             &self.page(&format!("/topics/orders/what-if?retention.ms={}", self.too_close)),
             ["is blocked", "within a reader's safety margin"].map(str::to_owned),

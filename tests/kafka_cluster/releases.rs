@@ -401,14 +401,15 @@ fn bounds_keep_a_vanished_group(scene: &Scene, since: &str) {
     });
     scene.until_reason("wide", "Ready", "SlowReader");
     assert_eq!(scene.status("wide").unwrap()["plan"]["since"], since);
-    // At the end of the log it would count as having skipped, so it first comes back where it stood.
+    scene.catch_up_on_wide(0..1);
+    // At the end of the log `worker-1` would count as having skipped, so it first comes back to its records.
     scene.commit_on_wide(1, 3);
     eventually("its commit to be seen", TIMEOUT, || {
         let status = scene.status("wide").unwrap().to_string();
         let is_back = status.contains("group worker-1, partition 0: committed offset 3");
         is_back.then_some(()).ok_or(status)
     });
-    scene.catch_up_on_wide(0..2);
+    scene.catch_up_on_wide(1..2);
     scene.until_reason("wide", "Ready", "Applied");
     assert_eq!(scene.retention_ms("wide"), Some(DAY_MS));
 }

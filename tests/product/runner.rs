@@ -292,7 +292,7 @@ mod needs_peers {
                 "{reported}"
             );
         }
-        assert_eq!(clone.start("tests/run --list").run(), "lint\nunit\npure\n");
+        assert_eq!(clone.start("tests/run --list").run(), "lint\nunit\nretention\n");
     }
 
     /// Where namespaces are not allowed, as for an ordinary user in many containers.

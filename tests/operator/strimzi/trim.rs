@@ -20,6 +20,16 @@ fn until_status(strimzi: &Strimzi, annotation: &str, reason: Option<&str>) {
     });
 }
 
+/// Waits until trim keeps records for a reader, and says or does not say that a group is gone.
+fn until_kept(strimzi: &Strimzi, is_gone: bool) {
+    eventually(&format!("a group to be gone: {is_gone}"), TIMEOUT, || {
+        let status =
+            strimzi.kafka_topic(TOPIC)["metadata"]["annotations"]["tidemark.dev/trim-status"].to_string();
+        let is_it = status.contains("KeptForReader") && status.contains("are gone") == is_gone;
+        is_it.then_some(()).ok_or(status)
+    });
+}
+
 /// What `tidemark plan` prints of a manifest, and its exit code.
 fn plan(strimzi: &Strimzi, manifest: &Value) -> (Option<i32>, String) {
     let file = strimzi.kube.home().join("trimmed.json");
@@ -88,14 +98,9 @@ pub fn annotations_trim_and_check(strimzi: &Strimzi, operator: &mut Operator, ma
     records_that_only_memory_keeps_are_named(strimzi);
     move_with_a_restart(strimzi, operator, &trimming);
     // At the end of the log it would count as having skipped, so it first comes back where it stood.
+    until_kept(strimzi, true);
     strimzi.commit("nightly", TOPIC, 3);
-    eventually("its commit to be seen", TIMEOUT, || {
-        let status =
-            strimzi.kafka_topic(TOPIC)["metadata"]["annotations"]["tidemark.dev/trim-status"].to_string();
-        (status.contains("nightly") && !status.contains("gone"))
-            .then_some(())
-            .ok_or(status)
-    });
+    until_kept(strimzi, false);
     strimzi.commit("nightly", TOPIC, 10);
 
     apply(strimzi, &annotated(trimming.clone(), super::PAUSE, "true"));
