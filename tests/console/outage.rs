@@ -37,7 +37,7 @@ pub fn every_page_ages_and_recovers(address: &str, storage: &ProcessGuard) {
         browser.go(page);
         browser.on("find", OLD);
         browser.on("hidden", LIVE);
-        browser.on("find", "#page :is(tbody tr, .findings li)");
+        browser.on("find", "#page :is(tbody tr, .findings li):visible");
     }
 
     browser.go("/disks");
