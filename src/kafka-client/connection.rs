@@ -6,6 +6,7 @@ use std::{fmt, io};
 
 use kafka_protocol::messages::{ApiVersionsRequest, SaslAuthenticateRequest, SaslHandshakeRequest};
 use kafka_protocol::protocol::{Request, StrBytes};
+use tidemark_core::build_info::RELEASE;
 use tidemark_core::text::escaped;
 use tidemark_net::tls::client::explain_failure;
 use tidemark_protocol::byte_reader::{ByteReader, MalformedRequest};
@@ -126,7 +127,7 @@ impl BrokerConnection {
     async fn learn_versions(&mut self) -> Result<(), ClusterError> {
         let request = ApiVersionsRequest::default()
             .with_client_software_name(StrBytes::from_static_str("tidemark"))
-            .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")));
+            .with_client_software_version(StrBytes::from_static_str(RELEASE));
         let body = self.exchange(&API_VERSIONS, &request).await?.body;
         self.versions = versions(&body).map_err(|error| self.invalid(&API_VERSIONS, error.to_string()))?;
         Ok(())

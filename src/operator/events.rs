@@ -151,13 +151,11 @@ fn retention(
                 && !was_under_way
                 && same_generation =>
         {
-            let changes = deciding_in_words(&pending.changes);
-            let note = format!("the blocked change is applied: {changes}");
-            Some(TopicEvent::normal(
-                "Resumed",
-                "Apply",
-                note.trim_end_matches([':', ' ']),
-            ))
+            let note = match deciding_in_words(&pending.changes) {
+                none if none.is_empty() => "the blocked change is applied".to_owned(),
+                changes => format!("the blocked change is applied: {changes}"),
+            };
+            Some(TopicEvent::normal("Resumed", "Apply", &note))
         }
         ("True", _) if (applied || was_under_way) && !same => Some(TopicEvent::normal(
             Reason::Applied.as_str(),

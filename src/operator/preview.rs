@@ -22,6 +22,13 @@ pub enum ManifestChange<'a> {
     Deleted(&'a Topic),
 }
 
+impl<'a> ManifestChange<'a> {
+    pub(crate) fn topic(self) -> &'a Topic {
+        let (Self::Declared(topic, _) | Self::Deleted(topic)) = self;
+        topic
+    }
+}
+
 /// The resource as an owner. Not applied yet, it may have no uid: storage knows it by namespace and name.
 pub fn owner(topic: &Topic) -> Owner {
     Owner {

@@ -341,7 +341,7 @@ fn findings(
             Reason::DiskFull if is_stalled => retention.reason,
             reason => reason,
         };
-        all.extend(conditions::of_progress(reason).map(|kind| Finding {
+        all.extend(conditions::kstatus_condition(reason).map(|kind| Finding {
             kind,
             state: ConditionStatus::True,
             reason,
@@ -438,8 +438,8 @@ fn ready(facts: &Facts<'_>, retention: &Retention, storage: &Finding) -> Finding
     }
 }
 
-/// `Ready` of a topic by its storage alone, for those who cannot read its Topic. The message has the whole verdict on a
-/// pending change, and no advice.
+/// `Ready` of a topic by its storage alone, for those who cannot read its Topic. The message is that of
+/// `RetentionApplied` on a pending change, and names no page.
 pub fn readiness(found: &ObservedTopic) -> Finding {
     let ready = |state, reason, message: &str| {
         let message = text::truncated(
@@ -461,7 +461,7 @@ pub fn readiness(found: &ObservedTopic) -> Finding {
         .as_ref()
         .filter(|_| health.reason != Reason::DiskFull);
     if let Some(PendingChange { verdict, .. }) = pending {
-        not_ready(pending_reason(verdict), &verdict.message)
+        not_ready(pending_reason(verdict), &verdict.short_message())
     } else if health.state != ConditionStatus::True {
         ready(health.state, health.reason, &health.message)
     } else if let Some(unmet) = unmet_policy(found) {
@@ -534,13 +534,13 @@ enum Source<'a> {
 fn retention(facts: &Facts<'_>) -> Retention {
     let (state, reason, source) = retention_applied(facts);
     let (lead, words, verdict) = match &source {
-        Source::Sentence(words) => ("", words.as_str(), None),
-        Source::Verdict(lead, verdict) => (lead.as_str(), verdict.message.as_str(), Some(*verdict)),
-        Source::CarriedOver(words) => ("", *words, None),
+        Source::Sentence(words) => ("", words.clone(), None),
+        Source::Verdict(lead, verdict) => (lead.as_str(), verdict.short_message(), Some(*verdict)),
+        Source::CarriedOver(words) => ("", (*words).to_owned(), None),
     };
     // Without a full stop, as in `Ready`.
     let shown = |words: &str| format!("{lead}{}", facts.topic.without_name(words).trim_end_matches('.'));
-    let (mut message, mut min_age) = (shown(words), None);
+    let (mut message, mut min_age) = (shown(&words), None);
     if let Some(desired) = &facts.plan.desired
         && let Some(found) = facts.after.topic()
         && state != ConditionStatus::Unknown
@@ -553,7 +553,7 @@ fn retention(facts: &Facts<'_>) -> Retention {
     // Without a verdict, the start is that of the status before.
     let earlier = facts.topic.condition(READY).map(|ready| shown(&ready.message));
     let mut starts = verdict
-        .map(|verdict| shown(&verdict.brief()))
+        .map(|verdict| shown(&verdict.opening()))
         .into_iter()
         .chain(earlier);
     let brief = starts.find(|start| !start.is_empty() && message.starts_with(&format!("{start}. ")));

@@ -43,7 +43,7 @@ const ORDER: &[&str] = &[
 ];
 
 /// The one of the two conditions of kstatus that is true while `Ready` has this reason, if any.
-pub fn of_progress(reason: Reason) -> Option<&'static str> {
+pub fn kstatus_condition(reason: Reason) -> Option<&'static str> {
     match reason.progress() {
         Progress::Settled => None,
         Progress::Reconciling => Some(RECONCILING),
@@ -138,7 +138,7 @@ pub fn with_ending(message: &str, ending: &str) -> String {
     format!("{}. {ending}", truncated(message, fitting.count()))
 }
 
-const ADVICE: &str = "What to do: tidemark explain ";
+const ADVICE: &str = "See tidemark explain ";
 
 /// The message, followed by where to read what to do about the reason.
 pub fn with_advice(message: &str, reason: Reason) -> String {

@@ -101,8 +101,9 @@ impl PlanItem {
         ManifestError::not_planned(file, *line, &preview::owner(topic).name, why)
     }
 
-    pub fn planned(&self, verdict: Verdict) -> Planned {
+    pub fn planned(&self, mut verdict: Verdict) -> Planned {
         let manifest = self.manifest();
+        verdict.advise(manifest.topic.topic_name(), manifest.origin != Origin::Topic);
         let (line, setting_lines) = match self {
             Self::Declared(declared) => (declared.line, declared.setting_lines.clone()),
             Self::Replaced(replaced, _) => (replaced.line, BTreeMap::new()),
@@ -125,7 +126,6 @@ impl PlanItem {
                 }
                 Self::Declared(_) | Self::Settled(..) => false,
             },
-            has_way_out: matches!(self, Self::Replaced(_, replacement) if replacement.way_out.is_some()),
             written_in: match manifest.origin {
                 Origin::Topic => WrittenIn::Topic,
                 Origin::KafkaTopic => WrittenIn::KafkaTopic,

@@ -4,15 +4,12 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use serde::Serialize;
-use tidemark_core::contract::{
-    Attention, Outcome, ReaderKind, ReaderTotal, RemedyKind, SettingChange, Verdict,
-};
+use tidemark_core::contract::{Attention, Outcome, SettingChange, Verdict};
 use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::reason::Reason;
 use tidemark_core::text;
 use tidemark_core::units;
 use tidemark_core::units::scaled;
-use tidemark_resource::strimzi::kafka_topic::READERS_ANNOTATION;
 
 use super::show::caveats;
 
@@ -45,9 +42,6 @@ pub struct Planned {
     /// Whether the change is the deletion of the topic with its records.
     #[serde(skip)]
     pub is_deletion: bool,
-    /// Whether its verdict names the only step that helps.
-    #[serde(skip)]
-    pub has_way_out: bool,
     #[serde(skip)]
     pub written_in: WrittenIn,
     /// Lines of its settings, by key.
@@ -181,61 +175,13 @@ impl Planned {
         }
     }
 
-    /// The message of its verdict, with the next step.
+    /// The message of its verdict, without the caveats that do not concern it.
     pub fn message(&self) -> String {
         let mut verdict = self.verdict.clone();
         if !caveats::concern(self) {
             verdict.retain_caveats(|caveat| !caveats::is_standing(caveat));
         }
-        if let Some(step) = self.next_step() {
-            verdict.add_next_step(step);
-        }
         verdict.message
-    }
-
-    /// What to do about slow readers, in the fields that this user has.
-    pub fn next_step(&self) -> Option<String> {
-        let readers = &self.verdict.readers;
-        let can_catch_up = !readers.is_empty()
-            && !self.verdict.is_blocked_by_gone_reader()
-            && readers.iter().all(|reader| reader.kind != ReaderKind::Declared);
-        // The verdict on a failed probation says itself when waiting helps, and has a value.
-        let has_failed = self.verdict.next_steps_of(&[RemedyKind::RaiseForReader]).count() > 0;
-        if self.has_way_out || has_failed || self.verdict.reason != Reason::SlowReader || !can_catch_up {
-            return None;
-        }
-        let whom = if readers.len() == 1 { "it" } else { "them" };
-        let is_idle = self.written_in == WrittenIn::Flags
-            && matches!(readers.as_slice(), [one] if one.live == Some(false));
-        let mut steps = vec![match is_idle {
-            true => "It has no members: wait".to_owned(),
-            false => format!("Wait for {whom}"),
-        }];
-        // Ignoring a group that runs would end its protection for good.
-        let may_be_over = |reader: &ReaderTotal| {
-            reader.kind.can_be_listed() && reader.kind != ReaderKind::Required && reader.live != Some(true)
-        };
-        if readers.iter().any(may_be_over) {
-            let place = match self.written_in {
-                WrittenIn::Topic => "under spec.readers.ignored".to_owned(),
-                WrittenIn::KafkaTopic => format!("under ignored in the annotation {READERS_ANNOTATION}"),
-                WrittenIn::Terraform | WrittenIn::Flags => "with --ignore-group".to_owned(),
-            };
-            let which = if readers.len() == 1 { "it" } else { "one" };
-            steps.push(format!("leave {which} out {place} if it will not return"));
-        }
-        if let Some(ms) = self.verdict.advised_retention_ms(&self.topic) {
-            let shown = units::show_duration_ms(ms);
-            steps.push(match self.written_in {
-                WrittenIn::Topic | WrittenIn::Flags => format!("choose retention.ms {shown}"),
-                WrittenIn::KafkaTopic | WrittenIn::Terraform => format!("choose retention.ms {ms} ({shown})"),
-            });
-        }
-        let last = steps.pop()?;
-        Some(match steps.is_empty() {
-            true => last,
-            false => format!("{}, or {last}", steps.join(", ")),
-        })
     }
 
     /// The advised `retention.ms`; the one in force where a stopped group leaves room for no lower one.
@@ -281,12 +227,6 @@ impl Planned {
         self.setting_lines.get(key).copied().unwrap_or(self.line).max(1)
     }
 
-    /// Whether there is no more to say of it than that it is unchanged.
-    pub(crate) fn is_plainly_unchanged(&self) -> bool {
-        let verdict = &self.verdict;
-        self.attention() == Attention::Unchanged && verdict.not_checked.is_empty()
-    }
-
     /// The line to annotate: that of the first changed setting, else of the document.
     pub(crate) fn line_of_change(&self) -> usize {
         let mut keys = self.verdict.changes.iter().map(|change| &change.key);
@@ -295,9 +235,9 @@ impl Planned {
     }
 }
 
-/// `unchanged: audit, clicks and 7 more`; `None` where no Topic is plainly unchanged.
+/// `unchanged: audit, clicks and 7 more`; `None` where no Topic is unchanged.
 pub fn unchanged(planned: &[Planned]) -> Option<String> {
-    let unchanged = planned.iter().filter(|one| one.is_plainly_unchanged());
+    let unchanged = planned.iter().filter(|one| one.attention() == Attention::Unchanged);
     let names = Vec::from_iter(unchanged.map(|one| one.resource.clone()));
     (!names.is_empty()).then(|| format!("unchanged: {}", text::first_of(names, MAX_NAMED)))
 }
@@ -322,7 +262,7 @@ pub fn probation(planned: &[Planned]) -> Option<String> {
 /// The planned topics that have something to report, the gravest first. Safe changes begin with those that delete most
 /// of their topic.
 pub fn listed(planned: &[Planned]) -> Vec<&Planned> {
-    let mut listed: Vec<&Planned> = planned.iter().filter(|one| !one.is_plainly_unchanged()).collect();
+    let mut listed = Vec::from_iter(planned.iter().filter(|one| one.attention() != Attention::Unchanged));
     listed.sort_by_cached_key(|one| (one.standing(), Reverse(one.large_share())));
     listed
 }
@@ -362,7 +302,6 @@ pub(super) mod examples {
             address: None,
             replaced: None,
             is_deletion: false,
-            has_way_out: false,
             written_in: WrittenIn::Topic,
             setting_lines: [(RETENTION_MS.to_owned(), 9)].into(),
             verdict: Verdict::of(verdict, reason, message.to_owned()),
@@ -415,23 +354,6 @@ pub(super) mod examples {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn ignoring_is_not_offered_for_a_group_that_runs() {
-        let step = |live: bool| {
-            let mut blocked = examples::three().remove(0);
-            let total = serde_json::json!({
-                "kind": "Group", "name": "billing", "partitions": 1, "recordsAtRisk": 5, "recordsAtLeast": 5, "live": live
-            });
-            blocked.verdict.readers = vec![serde_json::from_value(total).unwrap()];
-            blocked.next_step().unwrap()
-        };
-        assert_eq!(step(true), "Wait for it");
-        assert_eq!(
-            step(false),
-            "Wait for it, or leave it out under spec.readers.ignored if it will not return"
-        );
-    }
 
     #[test]
     fn the_title_leads_with_what_changes_and_the_sum_counts_outcomes() {

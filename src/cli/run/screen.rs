@@ -3,6 +3,7 @@ use std::fmt::Write;
 use std::net::SocketAddr;
 use std::path::Path;
 
+use tidemark_core::build_info::RELEASE;
 use tidemark_core::text::{shell_word, without_topic};
 use tidemark_operator::source::SourceReport;
 use tidemark_operator::source::directory::scan;
@@ -24,7 +25,7 @@ pub(crate) fn opening(
     let shown = |address: Option<SocketAddr>| address.map(|address| address.to_string()).unwrap_or_default();
     let kafka = shown(kafka);
     let mut text = String::new();
-    let _ = writeln!(text, "tidemark {}", env!("CARGO_PKG_VERSION"));
+    let _ = writeln!(text, "tidemark {RELEASE}");
     let _ = writeln!(text, "  Kafka clients   {kafka}");
     let _ = writeln!(text, "  control API     http://{}", shown(control));
     if console.is_some() {
@@ -76,7 +77,7 @@ impl KafkaOpening<'_> {
 pub(crate) fn kafka_opening(opening: &KafkaOpening<'_>) -> String {
     let control = super::reachable(opening.control);
     let mut text = String::new();
-    let _ = writeln!(text, "tidemark {}", env!("CARGO_PKG_VERSION"));
+    let _ = writeln!(text, "tidemark {RELEASE}");
     let _ = writeln!(text, "  Kafka cluster   {}", opening.cluster());
     let _ = writeln!(text, "  mode            {}", opening.mode());
     let _ = writeln!(text, "  API, metrics    http://{} (read-only)", opening.control);

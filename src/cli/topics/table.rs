@@ -42,6 +42,8 @@ const INHERITED: &str = "*";
 const MAX_ROWS: usize = 20;
 /// So many of them go to the largest savings, where the closest to a loss come first.
 const SAVING_ROWS: usize = 5;
+/// The undeclared topics that are named.
+const MAX_NAMED: usize = 5;
 
 /// The table of `topics`, which are in the order of `sort`, and the lists below it. On a terminal both are cut to
 /// fit, unless `is_whole`. Where the volume is `full`, that says how its commands begin.
@@ -88,6 +90,7 @@ pub(super) fn text(
             "it is compacted, kept for a year or more, or looks like state, so nothing is advised.",
         ));
     }
+    page.push_str(&undeclared(topics));
     let deletions = topics.iter().filter_map(|topic| {
         let pending = describe_pending(topic.deletion_due_ms?, now_ms);
         Some(format!("{}: {pending}", text::name(&topic.name)))
@@ -125,6 +128,25 @@ pub(super) fn text(
         false => whole_list(heading, &entries),
     }));
     page
+}
+
+/// Names the topics that no resource is known to declare.
+fn undeclared(topics: &[&TopicSurvey]) -> String {
+    let undeclared = topics.iter().filter(|topic| !topic.internal && topic.managed_by.is_none());
+    let undeclared = Vec::from_iter(undeclared);
+    let Some(first) = undeclared.first() else {
+        return String::new();
+    };
+    let names = match undeclared.len() {
+        count if count > MAX_NAMED && count == topics.len() => format!("all {count} topics"),
+        _ => text::first_of(undeclared.iter().map(|topic| text::name(&topic.name)), MAX_NAMED),
+    };
+    // The engine also checks what clients change. A Kafka cluster shows only what a running manager has published.
+    let consequence = match first.disk.as_ref().is_some_and(|disk| disk.is_exact) {
+        true => "",
+        false => "; no running Tidemark is known to guard their changes",
+    };
+    paragraph("undeclared: ", &format!("{names}{consequence}."))
 }
 
 /// The topics that fit a screen, in their order. Topics that every reader has read are the furthest from a loss, and

@@ -1,7 +1,7 @@
-//! The words of a verdict, in parts. `message` is rendered from them here, and nowhere else; a place with less room
-//! takes the parts that fit it.
+//! The words of a verdict, in parts. [`super::message`] joins them; a place with less room takes the parts that fit it.
 use serde::{Deserialize, Serialize};
 
+use super::message::joined;
 use super::{
     Audience, ClosestReader, LoweringEffect, ObservedMaxAge, Outcome, PartitionTrim, Remedy, RemedyKind,
     SettingChange, Verdict, Warning, WarningKind, is_policy_field,
@@ -202,6 +202,18 @@ impl Verdict {
         self.add_next_step(remedy);
     }
 
+    /// Words the next step of the same kind anew, if it has one.
+    pub(crate) fn reword_next_step(&mut self, remedy: &Remedy) {
+        let mut kinds = self.explanation.next_step_kinds.iter();
+        let place = kinds.position(|kind| *kind == remedy.kind());
+        if self.is_in_parts()
+            && let Some(step) = place.and_then(|place| self.explanation.next_steps.get_mut(place))
+        {
+            *step = remedy.to_string();
+            self.render();
+        }
+    }
+
     /// Its next steps of these kinds.
     pub fn next_steps_of<'a>(&'a self, kinds: &'a [RemedyKind]) -> impl Iterator<Item = &'a String> {
         of_kinds(
@@ -245,15 +257,6 @@ impl Verdict {
         let single = [&mut words.finding, &mut words.cause, &mut self.message];
         for sentence in lists.into_iter().flatten().chain(single) {
             audience.translate(sentence);
-        }
-    }
-
-    /// The start of the message: the change, what becomes of it, and why.
-    pub fn brief(&self) -> String {
-        let Explanation { finding, cause, .. } = self.parts();
-        match self.message.split_once(&cause).filter(|_| !cause.is_empty()) {
-            Some((start, _)) => format!("{start}{cause}"),
-            None => finding,
         }
     }
 
@@ -412,11 +415,6 @@ impl Verdict {
         }
     }
 
-    /// Whether the message is made of the parts. A program may have set one of its own.
-    pub fn is_in_parts(&self) -> bool {
-        self.message == self.rendered()
-    }
-
     /// Makes the message of the parts as they are.
     pub(crate) fn render(&mut self) {
         self.message = self.rendered();
@@ -461,24 +459,6 @@ impl Verdict {
         };
     }
 
-    fn rendered(&self) -> String {
-        let words = &self.explanation;
-        let closest = self.closest_reader.iter().map(ClosestReader::sentence);
-        let warnings = self.warnings.iter().map(|warning| format!("Warning: {warning}"));
-        let risks: Vec<String> = closest.chain(warnings).collect();
-        let rest = [
-            &words.notes,
-            &words.details,
-            &risks,
-            &words.next_steps,
-            &words.caveats,
-        ];
-        joined(
-            std::iter::once(&words.finding)
-                .chain(rest.into_iter().flatten())
-                .map(String::as_str),
-        )
-    }
 }
 
 fn of_kinds<'a, K: PartialEq>(
@@ -488,17 +468,6 @@ fn of_kinds<'a, K: PartialEq>(
 ) -> impl Iterator<Item = &'a String> {
     let all = sentences.iter().zip(kinds);
     all.filter_map(|(sentence, kind)| wanted.contains(kind).then_some(sentence))
-}
-
-fn joined<'a>(sentences: impl IntoIterator<Item = &'a str>) -> String {
-    let mut text = String::new();
-    for sentence in sentences.into_iter().filter(|sentence| !sentence.is_empty()) {
-        if !text.is_empty() {
-            text.push_str(if text.ends_with(['.', '?']) { " " } else { ". " });
-        }
-        text.push_str(sentence);
-    }
-    text
 }
 
 #[cfg(test)]
@@ -514,7 +483,7 @@ mod tests {
         verdict.add_sentence("A note");
         assert_eq!(
             verdict.message,
-            "blocked. A note. Warning: seconds. Wait. Not checked: mirrors"
+            "blocked. Wait. A note. Warning: seconds. Not checked: mirrors"
         );
         assert_eq!(verdict.parts().next_steps, ["Wait"]);
     }

@@ -12,6 +12,7 @@ mod desired;
 mod events;
 mod explanation;
 mod lowering;
+mod message;
 mod observed;
 mod overview;
 mod pass;

@@ -69,6 +69,20 @@ impl ReaderTotal {
 
     /// `would lose 22044 to 25956 unread records on 12 partitions`.
     pub fn loss(&self) -> String {
+        self.loss_on(&text::plural(self.partitions, "partition"))
+    }
+
+    /// `group nightly has stopped and would lose 14 unread records on PLACE`.
+    pub(crate) fn sentence(&self, name: &str, place: &str) -> String {
+        let (reader, loss) = (self.kind.named(name), self.loss_on(place));
+        match &self.detail {
+            _ if self.is_stopped => format!("{reader} has stopped and {loss}"),
+            Some(detail) => format!("{reader} {loss} ({detail})"),
+            None => format!("{reader} {loss}"),
+        }
+    }
+
+    fn loss_on(&self, place: &str) -> String {
         if self.records_at_risk == 0 {
             return "would lose records later".to_owned();
         }
@@ -82,9 +96,8 @@ impl ReaderTotal {
         } else {
             "records"
         };
-        let partitions = text::plural(self.partitions, "partition");
         format!(
-            "{verb} lose {} unread {records} on {partitions}",
+            "{verb} lose {} unread {records} on {place}",
             self.shown_records()
         )
     }
@@ -130,25 +143,17 @@ pub fn list_readers<'a>(mut readers: impl Iterator<Item = (ReaderKind, &'a str)>
     format!("{}{others}", named.join(", "))
 }
 
-/// The losses of the first readers, each with `lead` before it.
-pub(crate) fn totals_in_words(totals: &[&ReaderTotal], lead: &str) -> String {
+/// The losses of the first of `count` readers, each with `lead` before it.
+pub(crate) fn totals_in_words(totals: &[ReaderTotal], count: usize, lead: &str) -> String {
     let named = || totals.iter().take(MAX_NAMED);
     let names = ShortNames::new(named().map(|total| total.name.as_str()), MAX_NAME);
-    let sentences = named().map(|total| format!("{lead}{}", total_sentence(total, &names)));
+    let sentences = named().map(|total| {
+        let partitions = text::plural(total.partitions, "partition");
+        format!("{lead}{}", total.sentence(&names.shorten(&total.name), &partitions))
+    });
     let mut listed: Vec<String> = sentences.collect();
-    if totals.len() > listed.len() {
-        listed.push(format!("and {} more", totals.len() - listed.len()));
+    if count > listed.len() {
+        listed.push(format!("and {} more", count - listed.len()));
     }
     listed.join("; ")
-}
-
-fn total_sentence(total: &ReaderTotal, names: &ShortNames) -> String {
-    let name = text::name(&names.shorten(&total.name));
-    let detail = total.detail.as_ref().map(|detail| format!(" ({detail})"));
-    format!(
-        "{} {name} {}{}",
-        total.kind.noun(),
-        total.loss(),
-        detail.unwrap_or_default()
-    )
 }

@@ -39,21 +39,21 @@ sentences! {
         text::name(&name)
     );
     AllowWithoutReaders => "If you know that nothing needs these records, say so with spec.readers.whenNone: Allow";
-    IgnoreLastReader => "Ignoring leaves no regular reader to check against, so it also needs spec.readers.whenNone: Allow";
+    IgnoreLastReader => "If you ignore the last reader, also set spec.readers.whenNone: Allow";
+    IgnoreIdleReader { is_one_reader: bool, is_last: bool } => format!(
+        "If {} will not return, list it under spec.readers.ignored{}",
+        if is_one_reader { "the reader" } else { "one of the readers" },
+        if is_last { ", and set spec.readers.whenNone: Allow" } else { "" }
+    );
 
-    // Readers that do not advance.
-    RunStoppedReader { lowest_safe: Vec<SafeLimit> } => format!(
-        "The change goes in when the reader runs and its commit advances; otherwise {}set a shorter safety margin with \
-         spec.readers.headroom",
-        match Vec::from_iter(lowest_safe.iter().map(SafeLimit::shown)).join(", ") {
-            limits if limits.is_empty() => limits,
-            limits => format!("choose at least {limits}, or "),
-        }
-    );
-    StartAbsentGroup { lowest_safe: Vec<SafeLimit> } => format!(
-        "Choose at least {}, start the group, or set a shorter safety margin with spec.readers.headroom",
-        Vec::from_iter(lowest_safe.iter().map(SafeLimit::shown)).join(", ")
-    );
+    // Readers that are behind, or do not advance.
+    AwaitReader { is_one_reader: bool, limits: Option<String> } =>
+        format!("Let {} catch up{}", whom(is_one_reader), or_choose(limits));
+    RunStoppedReader { is_one_reader: bool, limits: Option<String> } =>
+        format!("Let {} run and commit{}", whom(is_one_reader), or_choose(limits));
+    StartAbsentGroup { limits: Option<String> } => format!("Start it{}", or_choose(limits));
+    ShortenMargin => "To give a stopped reader less time, set a shorter safety margin with spec.readers.headroom";
+    CoverDeclaredReader => "Choose limits that keep records for longer than its behindAtMost";
     RaiseForReader { limits: Vec<SafeLimit>, can_be_ignored: bool } => format!(
         "To cover what the reader has needed, choose {}{}",
         Vec::from_iter(limits.iter().map(SafeLimit::shown)).join(" and "),
@@ -112,4 +112,25 @@ sentences! {
     AcceptLossInFile { topic: String, change: String } => format!(
         "To accept the loss, add this to the file of --readers: - {{topics: [\"{topic}\"], acceptLoss: \"{change}\"}}"
     );
+}
+
+impl RemedyKind {
+    /// The steps that give something up, or are for later. Where a verdict has another step, only its whole message has
+    /// these.
+    pub const OTHER_WAYS_OUT: &[Self] = &[
+        Self::RemoveIgnoredEntry,
+        Self::RequireGroup,
+        Self::IgnoreIdleReader,
+        Self::ShortenMargin,
+        Self::AcceptLossOnce,
+        Self::AcceptLossInFile,
+    ];
+}
+
+fn whom(is_one_reader: bool) -> &'static str {
+    if is_one_reader { "it" } else { "them" }
+}
+
+fn or_choose(limits: Option<String>) -> String {
+    limits.map_or_default(|limits| format!(", or choose {limits}"))
 }

@@ -16,7 +16,7 @@ sentences! {
     WarningKind:
 
     // Readers.
-    IgnoredLoss { readers: Vec<ReaderTotal> } => totals_in_words(&Vec::from_iter(&readers), "ignored ");
+    IgnoredLoss { readers: Vec<ReaderTotal> } => totals_in_words(&readers, readers.len(), "ignored ");
     MaySkipToEnd { group: String, unread: i64, more: usize } => format!(
         "with auto.offset.reset=latest, group {} then skips to the end, and misses up to {} and all that arrive until \
          then{}; to prevent that, stop it until the records are gone, and reset it with the command that `tidemark \

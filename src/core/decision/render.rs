@@ -107,7 +107,7 @@ impl Decision {
             topic_id: facts.topic_id.clone(),
             readers_checked: count(impact.readers_checked),
             readers: readers.listed.clone(),
-            more_readers: count(impact.losses.totals().len().saturating_sub(MOST_READERS_LISTED)),
+            more_readers: count(impact.losses.reader_count().saturating_sub(MOST_READERS_LISTED)),
             readers_at_risk: at_risk.collect(),
             more_readers_at_risk: count(impact.losses.len().saturating_sub(impact.at_risk.len())),
             partitions: impact.partitions.clone(),
@@ -134,7 +134,7 @@ impl Decision {
         let message = if self.reason() == Reason::LossAccepted {
             format!(
                 "{topic}: deletion pending: the topic is deleted after a minute, because its loss is accepted: {}",
-                readers_at_risk(&self.facts.readers.impact, false)
+                readers_at_risk(&self.facts)
             )
         } else {
             format!(

@@ -136,6 +136,11 @@ impl Losses {
         self.pairs.len()
     }
 
+    /// How many readers lose a record.
+    pub fn reader_count(&self) -> usize {
+        self.totals.len()
+    }
+
     /// Whether no reader loses a record.
     pub fn is_empty(&self) -> bool {
         self.pairs.is_empty()
@@ -249,6 +254,7 @@ impl Losses {
         self.has_early_loss |= !risk.is_later;
         if total.detail.is_none() {
             (total.detail, total.is_gone) = (risk.detail(), risk.gone.is_some());
+            total.is_stopped = risk.is_later && !total.is_gone && !risk.is_expired;
         }
         let partition = self.partitions.len().saturating_sub(1);
         if let (Ok(reader), Ok(partition)) = (u32::try_from(reader), u32::try_from(partition)) {

@@ -3,12 +3,12 @@ use serde::{Deserialize, Serialize};
 
 use super::findings::ABANDONED_AFTER_MS;
 use super::{PositionSurvey, TopicSurvey};
-use crate::contract::{EffectiveValue, Verdict, WarningKind};
+use crate::contract::{EffectiveValue, Remedy, Verdict, WarningKind};
 use crate::keys::RETENTION_MS;
 use crate::retention::{DEFAULT_OUTAGE_MS, is_for_ever, is_lasting_reader};
 use crate::settings::ValueSource;
 use crate::state_topics::looks_like_state;
-use crate::units::{DAY_MS, HOUR_MS, MINUTE_MS, rounded_up};
+use crate::units::{DAY_MS, HOUR_MS, MINUTE_MS, rounded_up, show_duration_ms};
 
 const OFFSETS_RETENTION: &str = "offsets.retention.minutes";
 
@@ -86,6 +86,22 @@ impl Verdict {
         let setting = self.in_force.config.get(OFFSETS_RETENTION);
         let minutes = setting.and_then(|setting| setting.value.parse::<i64>().ok());
         minutes.map_or(ABANDONED_AFTER_MS, |minutes| minutes.saturating_mul(MINUTE_MS))
+    }
+
+    /// Has its first step name the advised `retention.ms`, if there is one, in the place of the lowest that passes. With
+    /// `needs_ms`, it is for a file that takes no unit.
+    pub fn advise(&mut self, topic: &str, needs_ms: bool) {
+        let Some(ms) = self.advised_retention_ms(topic) else {
+            return;
+        };
+        let limits = Some(match (needs_ms, show_duration_ms(ms)) {
+            (true, shown) => format!("{RETENTION_MS} {ms} ({shown})"),
+            (false, shown) => format!("{RETENTION_MS} {shown}"),
+        });
+        let is_one_reader = self.readers.len() == 1;
+        self.reword_next_step(&Remedy::AwaitReader { is_one_reader, limits: limits.clone() });
+        self.reword_next_step(&Remedy::RunStoppedReader { is_one_reader, limits: limits.clone() });
+        self.reword_next_step(&Remedy::StartAbsentGroup { limits });
     }
 
     /// The `retention.ms` to choose instead of one that is blocked: the age of the oldest unread record plus an outage, which

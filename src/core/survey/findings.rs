@@ -22,6 +22,8 @@ use crate::units::{
 
 /// A group without members is stopped once its next record is this old, ms.
 const STOPPED_AFTER_MS: i64 = HOUR_MS;
+/// A stopped group that is less behind than this, and has a week left, is taken for a job between two runs, ms.
+const BETWEEN_RUNS_MS: i64 = 2 * DAY_MS;
 /// A stopped group is abandoned from this age on: Kafka's default of `offsets.retention.minutes`, ms.
 pub(super) const ABANDONED_AFTER_MS: i64 = 7 * DAY_MS;
 /// A transaction is worth a finding once its first record is this old: the default `transaction.timeout.ms`, ms.
@@ -38,7 +40,7 @@ const OVERDUE_AFTER_MS: i64 = 600_000;
 pub enum FindingKind {
     /// A lower `retention.ms` frees records that every reader has read.
     ReadByAll,
-    /// A group without members is an hour behind.
+    /// A group without members is two days behind, or an hour if it has less than a week left.
     StoppedGroup,
     /// A group without members is a week behind, or has lost records.
     AbandonedGroup,
@@ -327,6 +329,9 @@ impl Inspection<'_> {
             false => self.or_raise(reader),
         };
         let restore = self.before_a_start(reader).map(|step| format!("{step}; then "));
+        if has_time && behind_ms < BETWEEN_RUNS_MS && restore.is_none() && reader.is_reported() {
+            return None;
+        }
         let restore = restore.unwrap_or_default();
         let next_step = match reader.is_reported() {
             true => format!("{restore}start its consumers{raise}; if it is abandoned, {ignore}"),

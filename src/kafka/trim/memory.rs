@@ -198,8 +198,8 @@ impl TrimMemory {
             0
         };
         self.due_ms = now.monotonic_ms.saturating_add(pause_ms);
-        self.waiting_until_ms =
-            wait_ms.map(|ms| self.waiting_until_ms.unwrap_or(now.wall_ms.saturating_add(ms)));
+        let announced = self.waiting_until_ms.filter(|until_ms| *until_ms > now.wall_ms);
+        self.waiting_until_ms = wait_ms.map(|ms| announced.unwrap_or(now.wall_ms.saturating_add(ms)));
         self.was_obstructed = is_obstructed;
     }
 

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::str::FromStr;
 
+use tidemark_core::text::shortened;
 use tidemark_core::names::{format_id, parse_id};
 use uuid::Uuid;
 
@@ -118,11 +119,7 @@ pub fn format_lines(lines: impl ExactSizeIterator<Item = String>) -> String {
 /// Reads a number, naming the field where it is none.
 pub fn number<T: FromStr>(field: &str, text: &str) -> Result<T, String> {
     text.parse()
-        .map_err(|_| format!("{field} is not a number: {:?}", shortened(text)))
-}
-
-fn shortened(text: &str) -> String {
-    text.chars().take(40).collect()
+        .map_err(|_| format!("{field} is not a number: \"{}\"", shortened(text)))
 }
 
 /// Reads a text file of at most `limit` bytes; `None` if it is not there.
@@ -154,11 +151,11 @@ pub fn parse_topic_id(text: &str) -> Result<Uuid, String> {
     for line in text.lines().filter(|line| !line.trim().is_empty()) {
         let (key, value) = line
             .split_once(':')
-            .ok_or_else(|| format!("line without a colon: {:?}", shortened(line)))?;
+            .ok_or_else(|| format!("line without a colon: \"{}\"", shortened(line)))?;
         match key {
             "version" => version = Some(number::<i32>("version", value.trim())?),
             "topic_id" => id = Some(parse_id(value.trim())?),
-            _ => return Err(format!("unknown field {:?}", shortened(key))),
+            _ => return Err(format!("unknown field \"{}\"", shortened(key))),
         }
     }
     match (version, id) {

@@ -1,10 +1,10 @@
 //! A verdict in the words that `kubectl apply` prints: warnings, the verdict first.
 //!
-//! Kubernetes asks for at most 120 characters a warning; the API server cuts one at 256, and drops what is
-//! above 4,096 in all.
-use tidemark_core::contract::{
-    ClosestReader, NotApplied, Outcome, ProblemCode, ReaderAtRisk, RemedyKind, Verdict,
-};
+//! Kubernetes asks for at most 120 characters a warning. Where all have more than 4,096, the API server cuts each at 256,
+//! and drops the rest. The bounds here are without the name of the resource.
+use kube::core::admission::AdmissionRequest;
+use kube::{Resource, ResourceExt as _};
+use tidemark_core::contract::{ClosestReader, NotApplied, Outcome, ProblemCode, ReaderAtRisk, Verdict};
 use tidemark_core::decision::deciding_in_words;
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::StorageError;
@@ -105,6 +105,15 @@ impl Answer {
         self
     }
 
+    /// The warnings of a response. Each names its resource, because kubectl prints equal warnings only once.
+    pub(super) fn warnings_on<K: Resource>(self, request: &AdmissionRequest<K>) -> Option<Vec<String>> {
+        // The deletion of a collection has no name, but each of its objects.
+        let object = request.object.as_ref().or(request.old_object.as_ref());
+        let name = text::name(&object.map_or_default(|object| object.name_any()));
+        let named = |warning: &String| format!("{name}: {}", warning.replacen(&format!(": {name}: "), ": ", 1));
+        (!self.warnings.is_empty()).then(|| self.warnings.iter().map(named).collect())
+    }
+
     fn of_verdict(verdict: &Verdict) -> Self {
         if verdict.applies_the_rest() {
             let mut warnings = first("applies in part", &verdict.explanation.finding, verdict.reason);
@@ -130,19 +139,10 @@ impl Answer {
             let warnings = of_totals(lead, verdict);
             return Self { check, warnings };
         }
-        let mut warnings = match verdict.readers_at_risk.first() {
+        let warnings = match verdict.readers_at_risk.first() {
             Some(reader) => vec![first_of_reader(lead, reader, verdict.reason)],
             None => first(lead, &verdict.parts().finding, verdict.reason),
         };
-        let readers = verdict.readers_at_risk.iter().take(MAX_LINES);
-        warnings.extend(readers.map(|reader| of_reader(reader, verdict)));
-        let listed = verdict.readers_at_risk.len().min(MAX_LINES);
-        let more = verdict.readers_at_risk.len() - listed;
-        let more = more.saturating_add(usize::try_from(verdict.more_readers_at_risk).unwrap_or(usize::MAX));
-        if let (Some(last), true) = (warnings.last_mut(), more > 0) {
-            let rest = format!("; {more} more");
-            *last = fit(last, LONGEST.saturating_sub(rest.len())) + &rest;
-        }
         Self { check, warnings }
     }
 }
@@ -151,8 +151,9 @@ impl From<Result<Verdict, StorageError>> for Answer {
     fn from(answer: Result<Verdict, StorageError>) -> Self {
         match answer {
             Ok(verdict) => Self::of_verdict(&verdict)
+                .with_notes(&Vec::from_iter(verdict.explanation.first_step().cloned()))
                 .with_notes(&verdict.warnings)
-                .with_notes(&steps_for_now(&verdict)),
+                .with_notes(&verdict.explanation.short_steps()),
             Err(StorageError::Refused(problem)) if problem.code == ProblemCode::Invalid => Self {
                 check: Check::Blocked,
                 warnings: first("invalid", &problem.detail, Reason::Invalid),
@@ -160,13 +161,6 @@ impl From<Result<Verdict, StorageError>> for Answer {
             Err(error) => Self::unchecked(&error.to_string()),
         }
     }
-}
-
-/// The next steps, without the one for after the block has ended. The status has that too.
-fn steps_for_now(verdict: &Verdict) -> Vec<String> {
-    let later = Vec::from_iter(verdict.next_steps_of(&[RemedyKind::RemoveIgnoredEntry]));
-    let steps = verdict.explanation.next_steps.iter();
-    steps.filter(|step| !later.contains(step)).cloned().collect()
 }
 
 /// Takes out of a verdict that its rules are not enforced, which leaves the verdict on all else.
@@ -280,32 +274,6 @@ fn clauses(note: &str) -> Vec<String> {
     }
 }
 
-/// One reader on one partition, with what it has not read.
-fn of_reader(reader: &ReaderAtRisk, verdict: &Verdict) -> String {
-    let at = match reader.position {
-        Some(position) => format!("at offset {position}"),
-        None => "at an unknown offset".to_owned(),
-    };
-    let mut partitions = verdict.partitions.iter();
-    let start = partitions
-        .find(|partition| partition.partition == reader.partition)
-        .map(|partition| {
-            let lead = if partition.exact {
-                "the log would start at"
-            } else {
-                "the log start would be"
-            };
-            format!(", {lead} {}", partition.shown_start())
-        })
-        .unwrap_or_default();
-    let behind = reader
-        .behind_ms
-        .map(|behind_ms| format!(", {} behind", about_duration_ms(behind_ms)))
-        .unwrap_or_default();
-    let rest = format!(", partition {}: {at}{behind}{start}", reader.partition);
-    fit(&reader.name, LONGEST.saturating_sub(rest.len())) + &rest
-}
-
 /// What is left of the first line between `LEAD: ` and the rest.
 fn available(lead: &str, rest: &str) -> usize {
     FIRST.saturating_sub(lead.len() + 2 + rest.len())
@@ -329,7 +297,7 @@ fn fit(text: &str, most: usize) -> String {
 
 #[cfg(test)]
 mod tests {
-    use tidemark_core::contract::{PartitionVerdict, Problem, ReaderKind};
+    use tidemark_core::contract::{Problem, ReaderKind};
 
     use super::*;
 
@@ -380,20 +348,11 @@ mod tests {
     fn verdict(outcome: Outcome, reason: Reason, readers: Vec<ReaderAtRisk>) -> Answer {
         let mut verdict = Verdict::of(outcome, reason, "what is wrong".to_owned());
         verdict.readers_at_risk = readers;
-        verdict.partitions = vec![PartitionVerdict {
-            partition: 0,
-            log_start: 0,
-            would_be_start_in_force: 0,
-            would_be_start: 600,
-            would_be_start_at_least: None,
-            bytes_freed: 0,
-            exact: true,
-        }];
         Answer::from(Ok(verdict))
     }
 
     #[test]
-    fn the_verdict_comes_first_and_each_reader_after_it() {
+    fn one_reader_at_risk_is_one_warning() {
         let answer = verdict(
             Outcome::Refused,
             Reason::SlowReader,
@@ -404,7 +363,6 @@ mod tests {
             answer.warnings,
             [
                 "blocked: billing would lose 350 records (partition 0); tidemark explain SlowReader",
-                "billing, partition 0: at offset 250, 8d behind, the log would start at 600",
             ]
         );
         let accepted = verdict(Outcome::Applied, Reason::LossAccepted, vec![reader("b", 1, 1)]);

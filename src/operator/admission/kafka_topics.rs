@@ -237,6 +237,7 @@ impl KafkaTopicWebhook {
             }
             check::unchecked(&why)
         });
+        verdict.advise(read.topic.topic_name(), true);
         let before = write
             .old
             .and_then(|old| check::read_for_deletion(old, cluster).ok());
@@ -402,7 +403,7 @@ impl KafkaTopicWebhook {
         }
         let mut response = AdmissionResponse::from(request);
         if let (ReviewOutcome::Deny, Some(verdict)) = (&admission, &verdict) {
-            let message = text::escaped(verdict.message.trim_end_matches('.'));
+            let message = text::escaped(verdict.short_message().trim_end_matches('.'));
             let stop = if message.ends_with('?') { "" } else { "." };
             return response.deny(format!("{message}{stop} See tidemark explain {}", verdict.reason));
         }
@@ -411,13 +412,11 @@ impl KafkaTopicWebhook {
         } else {
             hold::UNGUARDED
         };
-        let mut warnings = verdict
-            .map(|verdict| Answer::from(Ok(verdict)).warnings)
-            .unwrap_or_default();
+        let mut answer = verdict.map_or_default(|verdict| Answer::from(Ok(verdict)));
         if matches!(admission, ReviewOutcome::Hold(_)) {
-            warnings.push(held_warning.to_owned());
+            answer.warnings.push(held_warning.to_owned());
         }
-        response.warnings = (!warnings.is_empty()).then_some(warnings);
+        response.warnings = answer.warnings_on(request);
         match admission {
             ReviewOutcome::Allow => response,
             ReviewOutcome::Deny => response.deny("blocked"),

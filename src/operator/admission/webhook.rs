@@ -9,7 +9,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::post;
-use kube::Resource;
+use kube::{Resource, ResourceExt as _};
 use kube::core::GroupVersionKind;
 use kube::core::admission::{
     AdmissionRequest, AdmissionResponse, AdmissionReview, ConvertAdmissionReviewError, Operation,
@@ -19,6 +19,7 @@ use tidemark_core::contract::{ACCEPT_LOSS_ANNOTATION, OnLoss, Outcome, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::StorageKind;
 use tidemark_core::storage::{Storage, StorageError};
+use tidemark_core::text;
 use tidemark_net::accept::accept;
 use tidemark_net::http;
 use tidemark_resource::bounded::{Bounded, Readable};
@@ -161,6 +162,9 @@ impl<S: Storage> Webhook<S> {
                     .map_or(StorageKind::Engine, |_| StorageKind::Kafka);
                 answer.with_notes(&notes::for_topic(storage, desired))
             }
+            ManifestChange::Deleted(topic) if answer.check == Check::Blocked && !self.deny => {
+                answer.with_notes(&[how_to_keep(topic)])
+            }
             ManifestChange::Deleted(_) => answer,
         }
     }
@@ -177,7 +181,7 @@ impl<S: Storage> Webhook<S> {
         if denied {
             return response.deny(answer.warnings.join("\n"));
         }
-        response.warnings = (!answer.warnings.is_empty()).then_some(answer.warnings);
+        response.warnings = answer.warnings_on(request);
         response
     }
 }
@@ -220,7 +224,10 @@ async fn ask<S: Storage>(storage: &S, change: ManifestChange<'_>, namespaces: &[
     let mut asked =
         tokio::time::timeout(PLANNED_WITHIN, Box::pin(verdict(storage, change, namespaces))).await;
     let unenforced_access = match &mut asked {
-        Ok(Ok(verdict)) => take_unenforced_access(verdict),
+        Ok(Ok(verdict)) => {
+            verdict.advise(change.topic().topic_name(), false);
+            take_unenforced_access(verdict)
+        }
         _ => None,
     };
     let answer = match asked {
@@ -246,10 +253,19 @@ async fn ask<S: Storage>(storage: &S, change: ManifestChange<'_>, namespaces: &[
     answer.with_unenforced_access(unenforced_access)
 }
 
+/// The way back from a deletion that waits, because a Topic that is terminating cannot be restored.
+fn how_to_keep(topic: &Topic) -> String {
+    format!(
+        "The topic is deleted once nothing blocks that; to keep it, run kubectl -n {} patch topics.tidemark.dev {} \
+         --type=merge -p '{{\"spec\":{{\"deletionPolicy\":\"Retain\"}}}}'",
+        text::shell_word(&topic.namespace().unwrap_or_default()),
+        text::shell_word(&topic.name_any())
+    )
+}
+
 /// What accepts the loss of a change. `onLoss` would go on doing so, and is named first.
 fn accepted_by(change: ManifestChange<'_>) -> String {
-    let (ManifestChange::Declared(topic, _) | ManifestChange::Deleted(topic)) = change;
-    match topic.spec.readers.as_ref().and_then(|readers| readers.on_loss) {
+    match change.topic().spec.readers.as_ref().and_then(|readers| readers.on_loss) {
         Some(OnLoss::Allow) => "spec.readers.onLoss accepts the loss".to_owned(),
         _ => format!("the annotation {ACCEPT_LOSS_ANNOTATION} accepts the loss"),
     }

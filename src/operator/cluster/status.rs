@@ -83,7 +83,7 @@ pub fn status(
             Finding::new(READY, state, blocked.reason, message)
         }
     };
-    let progress = conditions::of_progress(ready.reason).map(|kind| Finding {
+    let progress = conditions::kstatus_condition(ready.reason).map(|kind| Finding {
         kind,
         state: ConditionStatus::True,
         ..ready.clone()

@@ -172,7 +172,7 @@ fn add(node: &Node, options: ReadOptions<'_>, entries: &mut Vec<ManifestEntry>) 
     }
     let read = match declares {
         Some(TopicKind::Topic) => topic(node, options).map(|topic| Meaning::Topic(Box::new(topic))),
-        Some(TopicKind::KafkaTopic) => kafka_topic::of_document(node, options.namespace)
+        Some(TopicKind::KafkaTopic) => kafka_topic::from_document(node, options.namespace)
             .map(|topic| Meaning::KafkaTopic(Box::new(topic))),
         None => Ok(near_miss(node, group, kind).map_or(Meaning::Unrelated, Meaning::unreadable)),
     };

@@ -45,10 +45,10 @@ pub enum Pause {
 impl Pause {
     /// The pause that these annotations make.
     pub fn from_annotations(annotations: &Annotations) -> Self {
-        Self::of_lookup(|name| annotations.get(name).map(String::as_str))
+        Self::from_lookup(|name| annotations.get(name).map(String::as_str))
     }
 
-    pub(crate) fn of_lookup<'a>(annotation: impl Fn(&'static str) -> Option<&'a str>) -> Self {
+    pub(crate) fn from_lookup<'a>(annotation: impl Fn(&'static str) -> Option<&'a str>) -> Self {
         match annotation(PAUSE) {
             Some(OUR_PAUSE) if annotation(HELD).is_some() => Self::Hold,
             Some(value) if value.eq_ignore_ascii_case("true") => Self::User,
@@ -59,7 +59,7 @@ impl Pause {
 
 /// The annotations with a hold for this verdict.
 pub fn held(annotations: &Annotations, verdict: &Verdict) -> Annotations {
-    let message = text::truncated(&text::escaped(&verdict.message), MAX_VERDICT_CHARS);
+    let message = text::truncated(&text::escaped(&verdict.short_message()), MAX_VERDICT_CHARS);
     with_hold(annotations, verdict.reason.to_string(), message)
 }
 

@@ -67,7 +67,7 @@ impl StrimziHandling {
             topic_name: topic_name.to_owned(),
             cluster: text(&["metadata", "labels", CLUSTER_LABEL]).map(str::to_owned),
             is_managed: annotation(MANAGED_ANNOTATION) != Some("false"),
-            is_paused: Pause::of_lookup(annotation) == Pause::User,
+            is_paused: Pause::from_lookup(annotation) == Pause::User,
             renamed_from: text(&["status", "topicName"])
                 .filter(|name| *name != topic_name)
                 .map(str::to_owned),
@@ -113,10 +113,10 @@ pub struct StrimziTopic {
 /// # Errors
 /// Every field that Strimzi or Kafka would refuse, and every error in [`READERS_ANNOTATION`] with its line there.
 pub fn read(object: &Json, namespace: &str) -> Result<StrimziTopic, Vec<ValidationError>> {
-    of_document(&Node::from_json(object), namespace).map_err(|invalid| invalid.errors)
+    from_document(&Node::from_json(object), namespace).map_err(|invalid| invalid.errors)
 }
 
-pub(crate) fn of_document(node: &Node, namespace: &str) -> Result<StrimziTopic, InvalidResource> {
+pub(crate) fn from_document(node: &Node, namespace: &str) -> Result<StrimziTopic, InvalidResource> {
     let mut violations = Violations::default();
     let meta = DocumentMeta::read(node, namespace, &mut violations);
     check_version(node, &mut violations);

@@ -326,7 +326,8 @@ fn is_invalid(error: &anyhow::Error) -> bool {
     error.downcast_ref().and_then(StorageError::code) == Some(ProblemCode::Invalid)
 }
 
-pub(super) fn planned(topic: &str, verdict: Verdict) -> Planned {
+pub(super) fn planned(topic: &str, mut verdict: Verdict) -> Planned {
+    verdict.advise(topic, false);
     Planned {
         resource: topic.to_owned(),
         topic: topic.to_owned(),
@@ -337,7 +338,6 @@ pub(super) fn planned(topic: &str, verdict: Verdict) -> Planned {
         address: None,
         replaced: None,
         is_deletion: false,
-        has_way_out: false,
         written_in: WrittenIn::Flags,
         verdict,
     }

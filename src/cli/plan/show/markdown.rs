@@ -10,7 +10,7 @@ use tidemark_core::text;
 use super::findings::{PINNING, PlanOutput};
 use super::layout::Layout;
 use super::render;
-use super::shared::SharedSentences;
+use super::shared::{SharedSentences, caveats_of_unchanged};
 use crate::plan::planned::{self, Planned, unchanged};
 
 /// The first line, by which a later run finds the comment that it replaces.
@@ -18,7 +18,7 @@ const MARKER: &str = "<!-- tidemark-plan -->";
 /// The longest comment, bytes: GitHub takes 65,536 characters.
 const LONGEST: usize = 60_000;
 /// More safe changes than these are folded, except those that delete most of their topic.
-const MAX_SAFE_ROWS: usize = 10;
+const MAX_SAFE_ROWS: usize = 5;
 /// Notes that are listed; more would push the verdicts out of the comment.
 const MAX_NOTES: usize = 20;
 
@@ -58,7 +58,7 @@ impl Comment {
     }
 }
 
-/// Validation errors and notes, a verdict table, then a section a Topic, folded where it applies.
+/// Validation errors and notes, a table of the verdicts, and the openings of those that need attention. All else is folded.
 pub fn document(report: &PlanOutput) -> String {
     let mut comment = Comment::default();
     comment.push(&format!("{MARKER}\n"));
@@ -84,24 +84,29 @@ pub fn document(report: &PlanOutput) -> String {
             comment.text.push_str("</details>\n");
         }
     }
+    let (shared, layout) = (SharedSentences::find(&listed, false), Layout::new(None, false));
+    for one in listed.iter().filter(|one| one.attention() < Attention::Safe) {
+        let body = render::body(layout, one, &shared, render::other_ways_out(one));
+        comment.push(&format!("\n{}", fenced(&(layout.line("", &one.headline()) + &body))));
+    }
     if let Some(unchanged) = unchanged(&report.planned) {
         comment.push(&format!("\n{}\n", code(&unchanged)));
     }
     if let Some(probation) = planned::probation(&report.planned) {
         comment.push(&format!("\n{}\n", code(&probation)));
     }
-    let shared = SharedSentences::find(&listed, false);
-    let layout = Layout::new(None, false);
     for (topics, sentences) in shared.by_topics() {
         let lines = layout.line("", &topics) + &layout.sentences(&sentences);
         comment.push(&format!("\n{}", fenced(&lines)));
     }
-    if !shared.caveats.is_empty() {
-        let lines = String::from_iter(shared.caveats.iter().map(|caveat| layout.line("", caveat)));
+    let caveats = [shared.caveats.clone(), caveats_of_unchanged(&report.planned, false)].concat();
+    if !caveats.is_empty() {
+        let lines = String::from_iter(caveats.iter().map(|caveat| layout.line("", caveat)));
         comment.push(&format!("\n{}", fenced(&lines)));
     }
-    for one in listed.iter().filter(|one| !one.verdict.message.is_empty()) {
-        comment.push(&section(one, &shared));
+    if !listed.is_empty() && comment.push("\n<details><summary>Details, and the other ways out</summary>\n\n") {
+        listed.iter().for_each(|one| _ = comment.push(&details(one, &shared)));
+        comment.text.push_str("</details>\n");
     }
     comment.finish()
 }
@@ -144,27 +149,17 @@ fn row(one: &Planned) -> String {
     format!("| {mark} | {resource} | {changes} | {reason} |\n")
 }
 
-/// What needs attention is open, with its partitions and proofs folded.
-fn section(one: &Planned, shared: &SharedSentences) -> String {
+/// What the open part of a comment leaves out of a verdict. A safe change needs no figures for each partition.
+fn details(one: &Planned, shared: &SharedSentences) -> String {
     let layout = Layout::new(None, false);
-    let body = render::body(layout, one, shared, Vec::new());
-    let (body, details) = (fenced(&body), render::details(layout, &one.verdict));
-    let details = match details.trim_start_matches('\n') {
-        "" => String::new(),
-        details => format!(
-            "<details><summary>Partitions and details</summary>\n\n{}</details>\n",
-            fenced(details)
-        ),
+    let text = match one.attention() < Attention::Safe {
+        true => layout.sentences(&render::other_ways_out(one)) + &render::details(layout, &one.verdict),
+        false => render::body(layout, one, shared, Vec::new()),
     };
-    let open = if one.attention() < Attention::Safe {
-        " open"
-    } else {
-        ""
-    };
-    format!(
-        "\n<details{open}><summary>{}</summary>\n\n{body}{details}</details>\n",
-        html_code(&one.title())
-    )
+    match text.is_empty() {
+        true => text,
+        false => fenced(&(layout.line("", &text::escaped(&one.title())) + &text)),
+    }
 }
 
 fn fenced(text: &str) -> String {
@@ -190,12 +185,6 @@ fn code(text: &str) -> String {
 fn delimiter(text: &str, least: usize) -> String {
     let longest = text.split(|c| c != '`').map(str::len).max().unwrap_or(0);
     "`".repeat(least.max(longest + 1))
-}
-
-/// Code within a line of HTML, where backticks mean nothing and an empty line would end the HTML.
-fn html_code(text: &str) -> String {
-    let text = text::escaped(text).replace('&', "&amp;");
-    format!("<code>{}</code>", text.replace('<', "&lt;").replace('>', "&gt;"))
 }
 
 #[cfg(test)]

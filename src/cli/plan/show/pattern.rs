@@ -275,7 +275,6 @@ fn sentences(one: &Planned, shared: &SharedSentences) -> Vec<String> {
         .chain(endangered)
         .chain(warnings.map(|warning| format!("Warning: {warning}")))
         .chain(render::other_parts(verdict))
-        .chain(one.next_step())
         .chain(words.next_steps)
         .chain(shared.own_caveats(one))
         .collect()

@@ -1,7 +1,7 @@
 //! A verdict as text: a headline, the readers with their totals, and what to do. Partitions and proofs are for those
 //! who ask.
 use tidemark_core::contract::{
-    ClosestReader, Explanation, Outcome, PartitionVerdict, ReaderAtRisk, ReaderKind, RemedyKind, SafeLimit,
+    ClosestReader, Explanation, Outcome, PartitionVerdict, ReaderAtRisk, ReaderKind, SafeLimit,
     SettingChange, Verdict, WarningKind,
 };
 use tidemark_core::reason::Reason;
@@ -54,13 +54,14 @@ pub(super) fn for_verbose(one: &Planned, layout: Layout) -> Vec<String> {
         // A command leaves neither a pending change nor a trim.
         let lasting = verdict.warnings_of(&[WarningKind::OffsetsExpire, WarningKind::UnboundedTrim]);
         sentences.extend(lasting.map(|warning| format!("Warning: {warning}")));
-        // Nor does it store whom it ignores.
-        sentences.extend(verdict.next_steps_of(&[RemedyKind::RemoveIgnoredEntry]).cloned());
-        // It is the last resort, where the verdict names other remedies.
-        let steps = verdict.next_steps_of(&[RemedyKind::AcceptLossInFile]);
-        sentences.extend(steps.filter(|_| one.next_step().is_some()).cloned());
     }
+    sentences.extend(other_ways_out(one));
     sentences
+}
+
+pub(super) fn other_ways_out(one: &Planned) -> Vec<String> {
+    let words = one.verdict.parts();
+    words.other_ways_out().map(|(step, _)| step.clone()).collect()
 }
 
 /// All below the headline. What is `shared` with other verdicts and the sentences `hidden` are left out.
@@ -68,7 +69,6 @@ pub(super) fn body(layout: Layout, one: &Planned, shared: &SharedSentences, hidd
     let (verdict, left_out) = (&one.verdict, [shared.left_out(one), hidden].concat());
     let mut words = verdict.parts();
     words.notes.retain(|note| !left_out.contains(note));
-    words.next_steps.retain(|step| !left_out.contains(step));
     let mut text = String::new();
     if words.sums_up_readers {
         text.push_str(&totals(layout, verdict));
@@ -79,6 +79,11 @@ pub(super) fn body(layout: Layout, one: &Planned, shared: &SharedSentences, hidd
     {
         text.push_str(&layout.sentences(&[cause(one)]));
     }
+    // A step may have a command, which has to stay on one line to be copied.
+    let unwrapped = Layout::new(None, false);
+    let first_step = Vec::from_iter(words.first_step().filter(|step| !left_out.contains(step)).cloned());
+    words.next_steps.retain(|step| !left_out.contains(step) && !first_step.contains(step));
+    text.push_str(&unwrapped.sentences(&first_step));
     text.push_str(&layout.sentences(&words.notes));
     // A message that has no parts has these already.
     if verdict.is_in_parts() {
@@ -90,9 +95,7 @@ pub(super) fn body(layout: Layout, one: &Planned, shared: &SharedSentences, hidd
         text.push_str(&layout.sentences(&own));
     }
     text.push_str(&layout.sentences(&other_parts(verdict)));
-    text.push_str(&layout.sentences(one.next_step().as_slice()));
-    // These may have a command, which has to stay on one line to be copied.
-    text.push_str(&Layout::new(None, false).sentences(&words.next_steps));
+    text.push_str(&unwrapped.sentences(&words.next_steps));
     if layout.is_verbose {
         text.push_str(&details(layout, verdict));
     }
@@ -129,7 +132,8 @@ fn totals(layout: Layout, verdict: &Verdict) -> String {
     });
     let headers = ["READER", "STATE", "BEHIND", "PARTITIONS", "WOULD LOSE"];
     let more = (verdict.more_readers > 0).then(|| format!("and {} more readers", verdict.more_readers));
-    let details = verdict.readers.iter();
+    // The column STATE says that a reader has stopped.
+    let details = verdict.readers.iter().filter(|reader| layout.is_verbose || !reader.is_stopped);
     let details = details.filter_map(|reader| {
         Some(format!(
             "{}: {}",

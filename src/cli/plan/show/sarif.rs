@@ -3,6 +3,7 @@ use std::collections::BTreeSet;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
+use tidemark_core::build_info::RELEASE;
 use tidemark_core::reason::Reason;
 
 use super::annotations::{self, LineFinding};
@@ -31,7 +32,7 @@ pub fn log(output: &PlanOutput) -> Value {
         "runs": [{
             "tool": {"driver": {
                 "name": "tidemark",
-                "version": env!("CARGO_PKG_VERSION"),
+                "version": RELEASE,
                 "informationUri": "man:tidemark-plan(1)",
                 "rules": rules,
             }},

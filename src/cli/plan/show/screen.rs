@@ -1,19 +1,17 @@
 //! A whole plan for a terminal or the log of a job: what needs attention first, and the rest in a line.
-use tidemark_core::contract::{Attention, RemedyKind};
+use tidemark_core::contract::Attention;
 use tidemark_core::text;
 use tidemark_core::units::about_bytes;
 
 use super::findings::{PINNING, PlanOutput};
 use super::layout::Layout;
-use super::shared::{SharedSentences, topics};
+use super::shared::{SharedSentences, caveats_of_unchanged, topics};
 use super::{pattern, render};
 use crate::output::{PARTLY, painted};
 use crate::plan::planned::{self, LARGE_SHARE, Planned, WrittenIn};
 
 /// More safe changes than these are summed up.
 const MAX_SAFE_LISTED: usize = 5;
-/// With more blocks than these, only `--verbose` has the annotation that accepts the loss of each.
-const MAX_ACCEPTANCES_LISTED: usize = 2;
 
 pub fn text(output: &PlanOutput, layout: Layout) -> String {
     let is_alone = output.planned.len() == 1;
@@ -45,13 +43,8 @@ fn sections(listed: &[&Planned], shared: &SharedSentences, is_alone: bool, layou
             && !layout.is_verbose
             && shared.own_caveats(one).is_empty()
     });
-    let blocked = others.iter().filter(|one| one.attention() == Attention::Blocked);
-    let is_crowded = !layout.is_verbose && blocked.count() > MAX_ACCEPTANCES_LISTED;
     let section = |one: &&Planned| {
-        let mut hidden = render::for_verbose(one, layout);
-        if is_crowded {
-            hidden.extend(one.verdict.next_steps_of(&[RemedyKind::AcceptLossOnce]).cloned());
-        }
+        let hidden = render::for_verbose(one, layout);
         layout.headline(one.attention(), &one.headline()) + &render::body(layout, one, shared, hidden)
     };
     let mut sections: Vec<String> = others.iter().map(section).collect();
@@ -133,6 +126,9 @@ fn last_lines(output: &PlanOutput, caveats: &[String], layout: Layout) -> String
     if let Some(sentence) = planned::probation(planned).filter(|_| !is_summed) {
         text.push_str(&layout.line("", &sentence));
     }
+    if !layout.is_verbose && planned.iter().any(|one| !render::other_ways_out(one).is_empty()) {
+        text.push_str(&layout.line("", "--verbose shows the offsets and the other ways out."));
+    }
     if !output.pinning.is_empty() {
         text.push_str(&layout.line("", PINNING));
         // Not wrapped, so that they can be copied.
@@ -149,6 +145,7 @@ fn last_lines(output: &PlanOutput, caveats: &[String], layout: Layout) -> String
     }
     if let Some(unchanged) = planned::unchanged(planned).filter(|_| !is_alone) {
         text.push_str(&layout.line("", &unchanged));
+        text.push_str(&layout.sentences(&caveats_of_unchanged(planned, layout.is_verbose)));
     }
     // The only verdict needs no sum, and errors are listed after the table.
     let has_sum = !is_alone && (!planned.is_empty() || output.errors.is_empty());

@@ -263,11 +263,10 @@ impl<S: Backend> DirectorySource<S> {
         let (storage, now_ms) = (self.reconciler.storage().as_ref(), self.clock.wall_ms());
         for (key, topic) in self.undeclared.pause_if_due(storage, now_ms).await {
             keep(&self.records, &[(&key, &topic)]);
-            let (topic, event) = (shown(&key), undeclared::event());
             (self.report)(SourceReport::TopicEvent {
-                topic,
-                topic_name: None,
-                event,
+                topic: shown(&key),
+                topic_name: Some(topic.topic_name().to_owned()),
+                event: undeclared::event(),
             });
         }
     }
@@ -314,11 +313,10 @@ impl<S: Backend> DirectorySource<S> {
             keys.push((owner.namespace.clone(), owner.name.clone()));
         }
         for key in &keys {
-            let (topic, event) = (shown(key), reported.clone());
             (self.report)(SourceReport::TopicEvent {
-                topic,
-                topic_name: None,
-                event,
+                topic: shown(key),
+                topic_name: Some(event.topic.clone()),
+                event: reported.clone(),
             });
         }
     }

@@ -108,8 +108,7 @@ fn a_comment_can_be_found_again_and_its_verdicts_are_prose() {
     for part in [
         "<!-- tidemark-plan -->\n### Retention plan: 1 blocked, 1 safe, 1 unchanged\n",
         "| ❌ | `orders` | `retention.ms 30d → 5d` | SlowReader |\n",
-        "<details open><summary><code>orders (topics/orders.yaml): retention.ms 30d → 5d</code></summary>",
-        "<details><summary><code>clicks",
+        "```text\norders (topics/orders.yaml): retention.ms 30d → 5d is blocked (SlowReader)\n",
     ] {
         assert!(text.contains(part), "{text}");
     }
@@ -118,6 +117,18 @@ fn a_comment_can_be_found_again_and_its_verdicts_are_prose() {
         "{text}"
     );
     assert!(parsed(&text).prose.contains("SlowReader"), "{text}");
+}
+
+#[test]
+fn only_what_needs_attention_is_open() {
+    let [blocked, safe, mut unchanged] = examples::three().try_into().unwrap();
+    unchanged.verdict.add_not_checked("its fields");
+    let text = document(&report([vec![blocked], vec![safe; 15], vec![unchanged; 30]].concat()));
+    let folds = text.split("<details>").map(|part| part.rsplit("</details>").next().unwrap());
+    let open = String::from_iter(folds);
+    assert!(open.lines().count() < 25, "{open}");
+    assert!(open.contains("would be deleted") && !open.contains("clicks"), "{open}");
+    assert_eq!(text.matches("its fields").count(), 1, "{text}");
 }
 
 #[test]

@@ -1,10 +1,10 @@
-//! What ends a block that waiting does not end: readers that are gone, a misspelt name, a topic without a known reader.
-use crate::contract::{Outcome, ReaderKind, Remedy};
+//! What ends a block by readers.
+use crate::contract::{Outcome, ReaderKind, ReaderTotal, Remedy, SafeLimit};
 use crate::decision::Facts;
 use crate::reason::Reason;
-use crate::retention::{Impact, Losses, Proposed};
+use crate::retention::{Impact, Losses, Reading};
 
-/// The remedies for a change that readers block or clamp for this reason.
+/// The remedies where waiting does not help: for readers that are gone, a misspelt name, a topic without a known reader.
 pub(super) fn for_block(impact: &Impact, reason: Reason) -> Vec<Remedy> {
     let Losses {
         gone, expired, hints, ..
@@ -20,10 +20,9 @@ pub(super) fn for_block(impact: &Impact, reason: Reason) -> Vec<Remedy> {
     remedies.extend(expired.first().map(|group| Remedy::CommitAgain {
         group: group.to_string(),
     }));
-    let is_deletion = matches!(impact.change, Some((_, Proposed::DeleteTopic)));
     if reason == Reason::NoReadersKnown {
         remedies.push(Remedy::AllowWithoutReaders);
-    } else if hints.leaves_no_reader && (is_deletion || !gone.is_empty()) {
+    } else if hints.leaves_no_reader && !gone.is_empty() {
         remedies.push(Remedy::IgnoreLastReader);
     }
     // The syncs of a mirror stay on the cluster, and would make it count again.
@@ -31,6 +30,43 @@ pub(super) fn for_block(impact: &Impact, reason: Reason) -> Vec<Remedy> {
         remedies.push(Remedy::RemoveIgnoredEntry);
     }
     remedies
+}
+
+/// The remedies for readers that are behind, the one to try first at the front.
+pub(super) fn for_slow_readers(facts: &Facts) -> Vec<Remedy> {
+    let (readers, impact) = (&facts.readers.listed, &facts.readers.impact);
+    let losses = &impact.losses;
+    let reads_from_start = impact.at_risk.iter().any(|risk| risk.reading == Reading::FromStart);
+    if readers.is_empty() || reads_from_start || !losses.gone.is_empty() || !losses.expired.is_empty() {
+        return Vec::new();
+    }
+    if readers.iter().any(|reader| reader.kind == ReaderKind::Declared) {
+        return Vec::from_iter(facts.alteration().map(|_| Remedy::CoverDeclaredReader));
+    }
+    let is_one_reader = readers.len() == 1;
+    let mut remedies = match losses.are_all_of_stopped_readers() {
+        true => {
+            let limits = at_least(&facts.readers.lowest_safe);
+            vec![Remedy::RunStoppedReader { is_one_reader, limits }, Remedy::ShortenMargin]
+        }
+        // The lowest limit for a reader that runs changes with every check, and so would the status.
+        false => vec![Remedy::AwaitReader { is_one_reader, limits: None }],
+    };
+    // Ignoring a group that runs would end its protection for good, and ignoring a required one does nothing.
+    let may_be_over = |reader: &ReaderTotal| {
+        reader.kind.can_be_listed() && reader.kind != ReaderKind::Required && reader.live != Some(true)
+    };
+    if readers.iter().any(may_be_over) {
+        let is_last = is_one_reader && losses.hints.leaves_no_reader;
+        remedies.push(Remedy::IgnoreIdleReader { is_one_reader, is_last });
+    }
+    remedies
+}
+
+/// `at least retention.ms 1d`; `None` without a limit.
+pub(super) fn at_least(lowest_safe: &[SafeLimit]) -> Option<String> {
+    let limits = Vec::from_iter(lowest_safe.iter().map(SafeLimit::shown));
+    (!limits.is_empty()).then(|| format!("at least {}", limits.join(", ")))
 }
 
 /// The further remedies on a Kafka cluster, which does not give a group its expired offsets back as the engine does,

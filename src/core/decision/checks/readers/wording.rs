@@ -1,6 +1,8 @@
 //! The decision on the readers as a finding, with its sentences.
 use super::remedies;
-use crate::contract::{ACCEPT_LOSS_ANNOTATION, Outcome, ReaderKind, Remedy, Warning, totals_in_words};
+use crate::contract::{
+    ACCEPT_LOSS_ANNOTATION, MOST_READERS_LISTED, Outcome, ReaderKind, ReaderTotal, Remedy, Warning, totals_in_words,
+};
 use crate::decision::finding::{Finding, Remarks, Ruling};
 use crate::decision::subject::subject;
 use crate::decision::{Action, Alteration, Facts, ReaderFacts, Unchecked};
@@ -12,19 +14,12 @@ use crate::units::{HOUR_MS, MINUTE_MS, about_bytes, rounded_up, show_duration_ms
 
 const ONLY_PASSING: &str = "only mirrors, throw-away groups or consumers without a group";
 
-/// How one reader on one partition is put into words.
-type Sentence = fn(&AtRisk) -> String;
-
 pub(in crate::decision::checks) fn finding(facts: &Facts) -> Finding {
     let (readers, impact) = (&facts.readers, &facts.readers.impact);
     let (mut outcome, reason) = facts.ruling_on_readers();
-    let sentence = match impact.exceeds_size_limit {
-        true => AtRisk::sentence_with_size_limit,
-        false => sentence(facts.logs.cleans_sooner),
-    };
-    let (verb, mut cause) = verb_and_cause(facts, sentence);
+    let (verb, mut cause) = verb_and_cause(facts);
     let mut lead = format!("{} {verb}", subject(facts));
-    let remarks = remarks(facts, sentence);
+    let remarks = remarks(facts);
     if let Some(alteration) = facts.alteration().filter(|_| outcome == Outcome::Applied) {
         if alteration.changes_nothing {
             outcome = Outcome::Unchanged;
@@ -52,7 +47,7 @@ pub(in crate::decision::checks) fn finding(facts: &Facts) -> Finding {
 }
 
 /// What becomes of the change, and why.
-fn verb_and_cause(facts: &Facts, sentence: Sentence) -> (&'static str, String) {
+fn verb_and_cause(facts: &Facts) -> (&'static str, String) {
     let impact = &facts.readers.impact;
     let (allowed, blocked, has_readers) = ("allowed:", "blocked:", impact.readers_checked > 0);
     let (no_reader, no_loss) = match impact.ignored_losses.is_empty() {
@@ -83,10 +78,10 @@ fn verb_and_cause(facts: &Facts, sentence: Sentence) -> (&'static str, String) {
             );
             (blocked, cause)
         }
-        (Outcome::Refused, _) => (blocked, list(impact, sentence)),
+        (Outcome::Refused, _) => (blocked, readers_at_risk(facts)),
         (Outcome::Clamped, _) => (
             "allowed in part, the rest follows as readers commit:",
-            list(impact, sentence),
+            readers_at_risk(facts),
         ),
         (_, Reason::NoReadersKnown) if has_readers => {
             (allowed, format!("{ONLY_PASSING} are known to read this topic"))
@@ -94,7 +89,7 @@ fn verb_and_cause(facts: &Facts, sentence: Sentence) -> (&'static str, String) {
         (_, Reason::NoReadersKnown) => ("allowed without a check:", no_reader.to_owned()),
         (_, Reason::LossAccepted) => (
             "allowed although unread records are deleted,",
-            format!("{}: {}", why_accepted(facts), list(impact, sentence)),
+            format!("{}: {}", why_accepted(facts), readers_at_risk(facts)),
         ),
         _ => {
             let readers = text::plural(impact.readers_checked, "reader");
@@ -114,7 +109,7 @@ pub(in crate::decision::checks) fn why_accepted(facts: &Facts) -> String {
 }
 
 /// What the losses show, followed by what only the storage can say.
-fn remarks(facts: &Facts, sentence: Sentence) -> Remarks {
+fn remarks(facts: &Facts) -> Remarks {
     let (readers, impact) = (&facts.readers, &facts.readers.impact);
     let (outcome, reason) = facts.ruling_on_readers();
     let mut remarks = Remarks {
@@ -148,8 +143,9 @@ fn remarks(facts: &Facts, sentence: Sentence) -> Remarks {
             .notes
             .push(format!("Earlier deletions took up to {lost} below the log start"));
     }
-    if let Some(worst) = impact.at_risk.first().filter(|_| impact.losses.len() > 1) {
-        remarks.details.push(format!("Most at risk: {}", sentence(worst)));
+    if let Some(worst) = impact.at_risk.first().filter(|worst| !worst.lost.is_empty()) {
+        let lead = if impact.losses.len() > 1 { "Most at risk" } else { "At risk" };
+        remarks.details.push(format!("{lead}: {}", with_offsets(facts, worst)));
     }
     if let Some((partition, bytes)) = impact.arrivals {
         remarks.details.push(format!(
@@ -158,13 +154,16 @@ fn remarks(facts: &Facts, sentence: Sentence) -> Remarks {
         ));
     }
     if impact.losses.has_stopped_reader() && reason != Reason::NoReadersKnown {
-        explain_stopped_readers(readers, outcome, &mut remarks);
+        remarks.details.push(margin_of_stopped_readers(impact));
     }
     let of_storage = readers.remarks.clone();
     remarks.warnings.extend(of_storage.warnings);
     remarks.remedies.extend(of_storage.remedies);
     remarks.notes.extend(of_storage.notes);
     remarks.details.extend(of_storage.details);
+    if (outcome, reported_reason(reason, readers)) == (Outcome::Refused, Reason::SlowReader) {
+        remarks.remedies.extend(remedies::for_slow_readers(facts));
+    }
     remarks
 }
 
@@ -204,34 +203,48 @@ fn margin_by_name(facts: &Facts) -> Option<Warning> {
         .then_some(Warning::ThrowawayMargin { kind, name })
 }
 
-/// With `cleans_sooner`, some of a loss may come by compaction.
-fn sentence(cleans_sooner: bool) -> Sentence {
-    match cleans_sooner {
-        true => AtRisk::sentence_with_compaction,
-        false => AtRisk::sentence,
+/// One reader on one partition, with its offsets.
+fn with_offsets(facts: &Facts, risk: &AtRisk) -> String {
+    if facts.readers.impact.exceeds_size_limit {
+        risk.sentence_with_size_limit()
+    } else if facts.logs.cleans_sooner {
+        risk.sentence_with_compaction()
+    } else {
+        risk.sentence()
     }
 }
 
-/// One reader on one partition with its offsets, else the totals of the first readers.
-fn list(impact: &Impact, sentence: Sentence) -> String {
-    match impact.at_risk.as_slice() {
-        [only] => sentence(only),
-        _ => totals_in_words(&impact.losses.totals(), ""),
+/// Who would lose what, without offsets.
+pub(in crate::decision) fn readers_at_risk(facts: &Facts) -> String {
+    let impact = &facts.readers.impact;
+    let is_by_compaction =
+        facts.logs.cleans_sooner && impact.at_risk.iter().any(|risk| risk.lost.end > risk.start);
+    // What the cleaner or later writes take is known only as a bound.
+    let is_bound = is_by_compaction || impact.exceeds_size_limit;
+    let totals = impact.losses.totals().into_iter().take(MOST_READERS_LISTED);
+    let totals = Vec::from_iter(totals.map(|total| ReaderTotal {
+        records_at_least: if is_bound { 0 } else { total.records_at_least },
+        ..total.clone()
+    }));
+    match (impact.at_risk.as_slice(), totals.as_slice()) {
+        (_, []) => "no reader is known to lose a record".to_owned(),
+        ([only], _) if only.lost.is_empty() => only.reader(),
+        ([only], [total]) => {
+            let how = match is_by_compaction {
+                _ if impact.exceeds_size_limit => " at the next writes",
+                true => " by compaction",
+                false => "",
+            };
+            total.sentence(&total.name, &format!("partition {}{how}", only.partition))
+        }
+        _ => totals_in_words(&totals, impact.losses.reader_count(), ""),
     }
 }
 
-/// Who would lose what.
-pub(in crate::decision) fn readers_at_risk(impact: &Impact, cleans_sooner: bool) -> String {
-    match impact.losses.is_empty() {
-        true => "no reader is known to lose a record".to_owned(),
-        false => list(impact, sentence(cleans_sooner)),
-    }
-}
-
-/// Says why a stopped reader blocks a change that the next pass would not harm it by, and what ends that. The times are
-/// rounded up, because a status is written whenever its message changes.
-fn explain_stopped_readers(readers: &ReaderFacts, outcome: Outcome, remarks: &mut Remarks) {
-    let losses = &readers.impact.losses;
+/// Why a stopped reader blocks a change that the next pass would not harm it by. The times are rounded up, because a
+/// verdict is stored whenever its message changes.
+fn margin_of_stopped_readers(impact: &Impact) -> String {
+    let losses = &impact.losses;
     let closest = losses
         .closest_stopped
         .as_ref()
@@ -250,17 +263,11 @@ fn explain_stopped_readers(readers: &ReaderFacts, outcome: Outcome, remarks: &mu
             one.limit
         )
     });
-    remarks.notes.push(format!(
+    format!(
         "A stopped reader keeps its unread records for {}{}",
         show_duration_ms(STOPPED_MARGIN_MS),
         left.unwrap_or_default()
-    ));
-    if !losses.are_all_of_stopped_readers() {
-        return;
-    }
-    let lowest_safe = readers.lowest_safe.iter().filter(|_| outcome == Outcome::Refused);
-    let lowest_safe = lowest_safe.cloned().collect();
-    remarks.remedies.push(Remedy::RunStoppedReader { lowest_safe });
+    )
 }
 
 /// The block for a group that has read everything, and would lose the records that come while it is away.
@@ -270,16 +277,17 @@ pub(super) fn absent_group(facts: &Facts, kind: ReaderKind, name: &str) -> Findi
         kind.named(name),
         show_duration_ms(STOPPED_MARGIN_MS)
     );
-    let lowest_safe = facts.readers.lowest_safe.clone();
+    let limits = remedies::at_least(&facts.readers.lowest_safe);
     Finding::blocks(Reason::SlowReader, &subject(facts), &cause)
         .with_note("No manager will watch this change, so a group without members counts although it has read everything")
-        .with_remedy(Remedy::StartAbsentGroup { lowest_safe })
+        .with_remedy(Remedy::StartAbsentGroup { limits })
+        .with_remedy(Remedy::ShortenMargin)
 }
 
 /// A note on the readers that lose records by an action whose loss another rule has accepted.
 pub(super) fn further_losses(facts: &Facts) -> Option<Finding> {
     let impact = &facts.readers.impact;
-    let readers = (!impact.losses.is_empty()).then(|| readers_at_risk(impact, facts.logs.cleans_sooner))?;
+    let readers = (!impact.losses.is_empty()).then(|| readers_at_risk(facts))?;
     Some(Finding::default().with_note(format!("Unread records are deleted too: {readers}")))
 }
 
