@@ -31,7 +31,12 @@ pub fn parse_id(text: &str) -> Result<Uuid, String> {
         .decode(text)
         .ok()
         .and_then(|bytes| Uuid::from_slice(&bytes).ok())
-        .ok_or_else(|| format!("\"{}\" is not an id of 22 characters", crate::text::shortened(text)))
+        .ok_or_else(|| {
+            format!(
+                "\"{}\" is not an id of 22 characters",
+                crate::text::shortened(text)
+            )
+        })
 }
 
 /// Why a name is no topic name.

@@ -68,7 +68,7 @@ fn a_checkpoint_group_blocks_a_lowering_and_holds_trim() {
         log_start_after_a_pass(&shell) > 0
     });
     assert_eq!(log_start_after_a_pass(&shell), 200);
-    ends_with(&lower, 2, "350 unread records (250-599) would be deleted").unwrap();
+    ends_with(&lower, 2, "would lose 350 unread records on partition 0").unwrap();
 
     shell.run(&format!("{tool}\n{}", commit.replace("250", "1000")));
     until("trim to reach the floor", TIMEOUT, || {

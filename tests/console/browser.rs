@@ -21,7 +21,7 @@ fn a_blocked_change_is_seen_live_and_so_is_its_release() {
     browser.open("/topics/orders", json!({}));
     browser.fill("#retention-ms", "36");
     scene.declare("5d");
-    browser.sees("350 unread records (250-599) would be deleted");
+    browser.sees("would lose 350 unread records on partition 0");
     browser.sees("would start at 600");
     scene.commit("billing", 600);
     browser.on("find", "#state .mark.good");

@@ -197,7 +197,7 @@ fn commands(bootstrap: &str) {
         let printed = String::from_utf8(output.stdout).unwrap() + &String::from_utf8(output.stderr).unwrap();
         (output.status.code(), printed)
     };
-    let plan = |setting| run(&["plan", "--topic", "deleted", "--set", setting]);
+    let plan = |setting| run(&["plan", "--topic", "deleted", "--set", setting, "--verbose"]);
     let (code, text) = plan("retention.ms=50m");
     assert_eq!(code, Some(2), "{text}");
     assert!(text.contains("is blocked (SlowReader)"), "{text}");

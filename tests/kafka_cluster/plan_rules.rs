@@ -158,7 +158,7 @@ fn bounds_and_flags(home: &TempDir, bootstrap: &str, blocked: &Value) {
     until_printed(
         &set("1d --ignore-group bill* --require-group audit"),
         2,
-        "group audit, partition 0: position unknown (required group",
+        "on partition 0 (required group, no committed offset)",
     );
     until_printed(
         &plan("-f after/blocked.json --ignore-group bill* --when-none allow"),

@@ -42,6 +42,7 @@ async fn every_kind_of_reader_blocks_a_lowering_until_it_has_committed() {
             topic,
             "--set",
             "retention.ms=1d",
+            "--verbose",
         ])
     };
     orders.commit(-7).await;
@@ -68,11 +69,8 @@ async fn every_kind_of_reader_blocks_a_lowering_until_it_has_committed() {
             "share" => "share group share, partition 0: start offset 0".to_owned(),
             _ => format!("group {kind}, partition 0: no committed offset"),
         };
-        until_printed(
-            &plan(kind),
-            2,
-            &format!("retention.ms 7d → 1d is blocked (SlowReader) {sentence}"),
-        );
+        let printed = until_printed(&plan(kind), 2, &sentence);
+        assert!(printed.contains("retention.ms 7d → 1d is blocked (SlowReader)"), "{printed}");
     }
     let groups = orders.client.list_groups(NODE_ID).await.unwrap();
     assert!(

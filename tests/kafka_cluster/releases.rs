@@ -405,9 +405,10 @@ fn bounds_keep_a_vanished_group(scene: &Scene, since: &str) {
     // At the end of the log `worker-1` would count as having skipped, so it first comes back to its records.
     scene.commit_on_wide(1, 3);
     eventually("its commit to be seen", TIMEOUT, || {
-        let status = scene.status("wide").unwrap().to_string();
-        let is_back = status.contains("group worker-1, partition 0: committed offset 3");
-        is_back.then_some(()).ok_or(status)
+        let status = scene.status("wide").unwrap();
+        let mut readers = status["plan"]["readersAtRisk"].as_array().into_iter().flatten();
+        let is_back = readers.any(|one| one["name"] == "worker-1" && one["position"] == 3 && one["detail"].as_str().is_none_or(|detail| !detail.starts_with("gone")));
+        is_back.then_some(()).ok_or_else(|| status.to_string())
     });
     scene.catch_up_on_wide(1..2);
     scene.until_reason("wide", "Ready", "Applied");

@@ -48,7 +48,7 @@ impl HeldEdit {
             reported: String::new(),
         };
         held.reported = held.report(node);
-        let event = format!("group {reader}, partition 0: committed offset 10");
+        let event = format!("blocked: group {reader} ");
         assert!(held.reported.contains(&event), "{}", held.reported);
         node.eventually(
             "the event that says what was refused",

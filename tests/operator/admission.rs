@@ -155,14 +155,12 @@ fn a_change_that_would_be_blocked_is_reported_when_it_is_applied() {
     // A dry run and the apply get the same answer, and the change stays pending.
     let dry = scene.warned("orders", &spec("3000", ""));
     assert!(
-        dry[0].starts_with(BLOCKED)
+        dry[0].starts_with(&format!("orders: {BLOCKED}"))
             && dry[0].ends_with(" records (partition 0); tidemark explain SlowReader"),
         "{dry:?}"
     );
-    assert!(
-        dry[1].starts_with("billing, partition 0: at offset 100"),
-        "{dry:?}"
-    );
+    assert!(dry[1].starts_with("orders: Let it "), "{dry:?}");
+    assert!(dry.iter().all(|line| line.starts_with("orders: ")), "{dry:?}");
     assert!(dry.concat().contains("tidemark.dev/accept-loss=\""), "{dry:?}");
     let applied = scene.apply("orders", &spec("3000", ""), false);
     assert!(applied.status.success());
@@ -191,9 +189,13 @@ fn a_change_that_would_be_blocked_is_reported_when_it_is_applied() {
     let delete = ["delete", "topic", "doomed", "--dry-run=server"];
     let reported = warned_in_time(|| kubectl(&scene.kube, delete).output());
     assert!(
-        reported[0].starts_with("blocked: billing would lose 300 records"),
+        reported[0].starts_with("doomed: blocked: billing would lose 300 records"),
         "{reported:?}"
     );
+    let keep = reported.last().unwrap().split_once("to keep it, run kubectl ").unwrap().1;
+    let keep = keep.split(' ').map(|word| word.trim_matches('\''));
+    let patched = kubectl(&scene.kube, keep.chain(["--dry-run=server", "-o", "yaml"])).run();
+    assert!(patched.contains("\n  deletionPolicy: Retain"), "{patched}");
 
     // With a delay no reader blocks that of the resource.
     apply(
@@ -203,7 +205,7 @@ fn a_change_that_would_be_blocked_is_reported_when_it_is_applied() {
     );
     let reported = warned_in_time(|| kubectl(&scene.kube, delete).output());
     assert!(
-        reported[0].starts_with("topic doomed stays for 1d") && reported[1].contains("billing"),
+        reported[0].starts_with("doomed: topic doomed stays for 1d") && reported[1].contains("billing"),
         "{reported:?}"
     );
     apply(&scene.kube, "doomed", &spec("-1", ", deletionPolicy: Delete"));
@@ -234,7 +236,7 @@ fn a_change_that_would_be_blocked_is_reported_when_it_is_applied() {
     let adopting = spec("-1", ", topicName: orders, adopt: true");
     let owned = scene.warned("heir", &adopting);
     assert!(
-        owned[0].starts_with("not checked: the topic is adopted"),
+        owned[0].starts_with("heir: not checked: the topic is adopted"),
         "{owned:?}"
     );
     let heir = || warnings(&scene.apply("heir", &adopting, true));
@@ -248,7 +250,7 @@ fn a_change_that_would_be_blocked_is_reported_when_it_is_applied() {
     let paused = scene.warned("fresh", &spec("1Gi", ""));
     assert_eq!(
         paused,
-        ["not applied: the Topic is paused; tidemark explain Paused"]
+        ["fresh: not applied: the Topic is paused; tidemark explain Paused"]
     );
     kubectl(
         &scene.kube,
@@ -268,7 +270,7 @@ fn a_change_that_would_be_blocked_is_reported_when_it_is_applied() {
     let throttled = "{config: {leader.replication.throttled.replicas: some}}";
     let invalid = scene.warned("orders", throttled);
     assert!(
-        invalid[0].starts_with("invalid: spec.config.leader.replication.throttled.replicas"),
+        invalid[0].starts_with("orders: invalid: spec.config.leader.replication.throttled.replicas"),
         "{invalid:?}"
     );
 
@@ -283,7 +285,7 @@ fn a_change_that_would_be_blocked_is_reported_when_it_is_applied() {
         warnings(&output).into_iter().next().ok_or("no warning")
     });
     engine.process().signal(Signal::CONT);
-    assert!(unchecked.starts_with("not checked: "), "{unchecked}");
+    assert!(unchecked.contains(": not checked: "), "{unchecked}");
     operator.signal(Signal::STOP);
     let hangs = scene.apply("orders", &spec("4000", ""), false);
     operator.signal(Signal::CONT);
@@ -353,7 +355,7 @@ fn denied(scene: &Scene, engine: &Tidemark) {
     let rules = spec("-1", ", access: [{principal: 'User:shop', allow: [Read]}]");
     let unenforced = scene.warned("ruled", &rules).concat();
     assert!(
-        unenforced.starts_with("not ready: ") && unenforced.contains("--authorization declared"),
+        unenforced.starts_with("ruled: not ready: ") && unenforced.contains("--authorization declared"),
         "{unenforced}"
     );
     assert!(scene.apply("ruled", &rules, true).status.success());

@@ -356,7 +356,7 @@ fn only_an_edit_that_protects_less_is_warned_of(kube: &KubeApi) {
     };
     until("a warning", TIMEOUT, || {
         warnings(r#"{"ignored": [{"group": "billing"}]}"#)
-            .contains("Warning: protects less: group billing is ignored")
+            .contains(": protects less: group billing is ignored")
     });
     assert_eq!(warnings(r#"{"required": ["billing"]}"#), "");
 }
@@ -414,7 +414,7 @@ fn a_slow_reader_is_in_warnings_and_metrics(scene: &Scene, operator: &Operator) 
     eventually("the verdict at kubectl apply", TIMEOUT, || {
         let warning = scene.warned("orders", &orders("1d")).remove(0);
         warning
-            .starts_with("blocked: billing may lose up to 7 records")
+            .starts_with("orders: blocked: billing may lose up to 7 records")
             .then_some(())
             .ok_or(warning)
     });

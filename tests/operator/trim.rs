@@ -202,6 +202,7 @@ fn before_the_apply(scene: &Scene, freed: i64, kept: i64) {
     assert_eq!(json!([first["startAfter"], first["bytes"]]), json!([200, freed]));
 
     let warnings = scene.warnings("orders", &spec(TRIM));
+    let warnings = Vec::from_iter(warnings.iter().map(|one| one.strip_prefix("orders: ").unwrap()));
     assert_eq!(json!(warnings), plan[0]["warnings"]);
     let (freed, kept) = (about_bytes(freed), about_bytes(kept));
     assert_eq!(
@@ -300,7 +301,7 @@ fn a_broken_max_age_is_reported_and_leaves_the_topic_ready(scene: &Scene) {
     let (kube, broken) = (&scene.kube, "{config: {retention.ms: 1d}, maxAge: 24h}");
     let warnings = scene.warnings("visits", broken);
     assert!(
-        warnings[0].starts_with("records can stay 8d 2h 1m, maxAge is 24h; set "),
+        warnings[0].starts_with("visits: records can stay 8d 2h 1m, maxAge is 24h; set "),
         "{warnings:?}"
     );
     apply(kube, "visits", broken);

@@ -120,7 +120,7 @@ fn until_warned(scene: &Scene, name: &str, spec: &str, start: &str) -> String {
     eventually(start, TIMEOUT, || {
         let warnings = scene.warned(name, spec).join("\n");
         warnings
-            .starts_with(start)
+            .starts_with(&format!("{name}: {start}"))
             .then(|| warnings.clone())
             .ok_or(warnings)
     })

@@ -63,9 +63,7 @@ fn status_is_reported_for_people_and_for_scripts() {
     assert_snapshot!("unknown_topic", transcript(home, "status order"));
 
     // The command that says what to do works.
-    let advice = table
-        .lines()
-        .find_map(|line| line.split_once("See tidemark "));
+    let advice = table.lines().find_map(|line| line.split_once("See tidemark "));
     let page = tidemark(advice.unwrap().1.split(' ')).run();
     assert!(page.starts_with("NameCollision\n"), "{page}");
 

@@ -237,7 +237,9 @@ impl Planned {
 
 /// `unchanged: audit, clicks and 7 more`; `None` where no Topic is unchanged.
 pub fn unchanged(planned: &[Planned]) -> Option<String> {
-    let unchanged = planned.iter().filter(|one| one.attention() == Attention::Unchanged);
+    let unchanged = planned
+        .iter()
+        .filter(|one| one.attention() == Attention::Unchanged);
     let names = Vec::from_iter(unchanged.map(|one| one.resource.clone()));
     (!names.is_empty()).then(|| format!("unchanged: {}", text::first_of(names, MAX_NAMED)))
 }
@@ -262,7 +264,11 @@ pub fn probation(planned: &[Planned]) -> Option<String> {
 /// The planned topics that have something to report, the gravest first. Safe changes begin with those that delete most
 /// of their topic.
 pub fn listed(planned: &[Planned]) -> Vec<&Planned> {
-    let mut listed = Vec::from_iter(planned.iter().filter(|one| one.attention() != Attention::Unchanged));
+    let mut listed = Vec::from_iter(
+        planned
+            .iter()
+            .filter(|one| one.attention() != Attention::Unchanged),
+    );
     listed.sort_by_cached_key(|one| (one.standing(), Reverse(one.large_share())));
     listed
 }

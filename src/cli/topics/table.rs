@@ -132,7 +132,9 @@ pub(super) fn text(
 
 /// Names the topics that no resource is known to declare.
 fn undeclared(topics: &[&TopicSurvey]) -> String {
-    let undeclared = topics.iter().filter(|topic| !topic.internal && topic.managed_by.is_none());
+    let undeclared = topics
+        .iter()
+        .filter(|topic| !topic.internal && topic.managed_by.is_none());
     let undeclared = Vec::from_iter(undeclared);
     let Some(first) = undeclared.first() else {
         return String::new();

@@ -458,7 +458,6 @@ impl Verdict {
             joined([self.message.as_str(), sentence])
         };
     }
-
 }
 
 fn of_kinds<'a, K: PartialEq>(

@@ -25,14 +25,23 @@ impl Explanation {
 
     /// The next steps beside the other ways out. The value that accepts a loss stays, because users copy it from there.
     pub fn short_steps(&self) -> Vec<String> {
-        let left_out = self.other_ways_out().filter(|(_, kind)| *kind != RemedyKind::AcceptLossOnce);
+        let left_out = self
+            .other_ways_out()
+            .filter(|(_, kind)| *kind != RemedyKind::AcceptLossOnce);
         let left_out = Vec::from_iter(left_out.map(|(step, _)| step));
-        Vec::from_iter(self.next_steps.iter().filter(|step| !left_out.contains(step)).cloned())
+        Vec::from_iter(
+            self.next_steps
+                .iter()
+                .filter(|step| !left_out.contains(step))
+                .cloned(),
+        )
     }
 
     fn steps(&self) -> impl Iterator<Item = (&String, RemedyKind)> {
         let kinds = self.next_step_kinds.iter().copied();
-        self.next_steps.iter().zip(kinds.chain(std::iter::repeat(RemedyKind::Other)))
+        self.next_steps
+            .iter()
+            .zip(kinds.chain(std::iter::repeat(RemedyKind::Other)))
     }
 
     fn has_cause(&self, sentence: &str) -> bool {
@@ -79,17 +88,33 @@ impl Verdict {
     fn message_of(&self, length: Length) -> String {
         let (words, is_whole) = (&self.explanation, length == Length::Whole);
         // What became of a change stands before the finding of its decision, which is then a note or a detail.
-        let details = words.details.iter().filter(|one| is_whole || words.has_cause(one));
-        let mut all = Vec::from_iter([&words.finding].into_iter().chain(&words.notes).chain(details).cloned());
+        let details = words
+            .details
+            .iter()
+            .filter(|one| is_whole || words.has_cause(one));
+        let mut all = Vec::from_iter(
+            [&words.finding]
+                .into_iter()
+                .chain(&words.notes)
+                .chain(details)
+                .cloned(),
+        );
         let rest = all.split_off(1 + all.iter().position(|one| words.has_cause(one)).unwrap_or(0));
         let first_step = words.first_step();
         all.extend(first_step.cloned());
         if length != Length::Opening {
             all.extend(rest);
-            let closest = self.closest_reader.iter().filter(|one| is_whole || one.is_endangered);
+            let closest = self
+                .closest_reader
+                .iter()
+                .filter(|one| is_whole || one.is_endangered);
             all.extend(closest.map(|one| one.sentence()));
             all.extend(self.warnings.iter().map(|warning| format!("Warning: {warning}")));
-            let steps = if is_whole { words.next_steps.clone() } else { words.short_steps() };
+            let steps = if is_whole {
+                words.next_steps.clone()
+            } else {
+                words.short_steps()
+            };
             all.extend(steps.into_iter().filter(|step| Some(step) != first_step));
             // What a check has left out cannot make a block wrong.
             if is_whole || self.verdict != Outcome::Refused || self.applies_the_rest() {
@@ -133,7 +158,10 @@ mod tests {
         verdict.add_next_step(Remedy::StartAbsentGroup { limits: None });
         verdict.add_warning("seconds".to_owned());
         assert_eq!(verdict.opening(), "blocked: b loses. Start it");
-        assert_eq!(verdict.short_message(), "blocked: b loses. Start it. Warning: seconds");
+        assert_eq!(
+            verdict.short_message(),
+            "blocked: b loses. Start it. Warning: seconds"
+        );
         let whole = format!(
             "blocked: b loses. Start it. Offsets. Warning: seconds. {}. Not checked: mirrors",
             Remedy::ShortenMargin
@@ -142,7 +170,12 @@ mod tests {
 
         verdict.explanation.sums_up_readers = true;
         verdict.record_outcome(Disposition::RolledBack);
-        assert!(verdict.opening().ends_with("rolled back. blocked: b loses. Start it"), "{verdict:?}");
+        assert!(
+            verdict
+                .opening()
+                .ends_with("rolled back. blocked: b loses. Start it"),
+            "{verdict:?}"
+        );
         assert!(verdict.short_message().starts_with(&verdict.opening()));
     }
 

@@ -96,10 +96,7 @@ impl ReaderTotal {
         } else {
             "records"
         };
-        format!(
-            "{verb} lose {} unread {records} on {place}",
-            self.shown_records()
-        )
+        format!("{verb} lose {} unread {records} on {place}", self.shown_records())
     }
 }
 
@@ -149,7 +146,10 @@ pub(crate) fn totals_in_words(totals: &[ReaderTotal], count: usize, lead: &str) 
     let names = ShortNames::new(named().map(|total| total.name.as_str()), MAX_NAME);
     let sentences = named().map(|total| {
         let partitions = text::plural(total.partitions, "partition");
-        format!("{lead}{}", total.sentence(&names.shorten(&total.name), &partitions))
+        format!(
+            "{lead}{}",
+            total.sentence(&names.shorten(&total.name), &partitions)
+        )
     });
     let mut listed: Vec<String> = sentences.collect();
     if count > listed.len() {

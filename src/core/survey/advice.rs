@@ -99,8 +99,14 @@ impl Verdict {
             (false, shown) => format!("{RETENTION_MS} {shown}"),
         });
         let is_one_reader = self.readers.len() == 1;
-        self.reword_next_step(&Remedy::AwaitReader { is_one_reader, limits: limits.clone() });
-        self.reword_next_step(&Remedy::RunStoppedReader { is_one_reader, limits: limits.clone() });
+        self.reword_next_step(&Remedy::AwaitReader {
+            is_one_reader,
+            limits: limits.clone(),
+        });
+        self.reword_next_step(&Remedy::RunStoppedReader {
+            is_one_reader,
+            limits: limits.clone(),
+        });
         self.reword_next_step(&Remedy::StartAbsentGroup { limits });
     }
 

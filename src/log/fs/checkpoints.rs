@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::str::FromStr;
 
-use tidemark_core::text::shortened;
 use tidemark_core::names::{format_id, parse_id};
+use tidemark_core::text::shortened;
 use uuid::Uuid;
 
 use crate::error::LogError;

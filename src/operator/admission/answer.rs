@@ -110,7 +110,8 @@ impl Answer {
         // The deletion of a collection has no name, but each of its objects.
         let object = request.object.as_ref().or(request.old_object.as_ref());
         let name = text::name(&object.map_or_default(|object| object.name_any()));
-        let named = |warning: &String| format!("{name}: {}", warning.replacen(&format!(": {name}: "), ": ", 1));
+        let named =
+            |warning: &String| format!("{name}: {}", warning.replacen(&format!(": {name}: "), ": ", 1));
         (!self.warnings.is_empty()).then(|| self.warnings.iter().map(named).collect())
     }
 
@@ -361,9 +362,7 @@ mod tests {
         assert_eq!(answer.check, Check::Blocked);
         assert_eq!(
             answer.warnings,
-            [
-                "blocked: billing would lose 350 records (partition 0); tidemark explain SlowReader",
-            ]
+            ["blocked: billing would lose 350 records (partition 0); tidemark explain SlowReader",]
         );
         let accepted = verdict(Outcome::Applied, Reason::LossAccepted, vec![reader("b", 1, 1)]);
         assert_eq!(accepted.check, Check::Notable);

@@ -9,11 +9,11 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::post;
-use kube::{Resource, ResourceExt as _};
 use kube::core::GroupVersionKind;
 use kube::core::admission::{
     AdmissionRequest, AdmissionResponse, AdmissionReview, ConvertAdmissionReviewError, Operation,
 };
+use kube::{Resource, ResourceExt as _};
 use serde::Deserialize;
 use tidemark_core::contract::{ACCEPT_LOSS_ANNOTATION, OnLoss, Outcome, Verdict};
 use tidemark_core::reason::Reason;
@@ -265,7 +265,13 @@ fn how_to_keep(topic: &Topic) -> String {
 
 /// What accepts the loss of a change. `onLoss` would go on doing so, and is named first.
 fn accepted_by(change: ManifestChange<'_>) -> String {
-    match change.topic().spec.readers.as_ref().and_then(|readers| readers.on_loss) {
+    match change
+        .topic()
+        .spec
+        .readers
+        .as_ref()
+        .and_then(|readers| readers.on_loss)
+    {
         Some(OnLoss::Allow) => "spec.readers.onLoss accepts the loss".to_owned(),
         _ => format!("the annotation {ACCEPT_LOSS_ANNOTATION} accepts the loss"),
     }

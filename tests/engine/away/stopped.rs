@@ -51,7 +51,7 @@ async fn a_group_whose_members_have_left_blocks_a_limit_that_leaves_it_less_than
     for words in [
         "6 unread records (4-9) would be deleted within 23h",
         "group billing would have at most 20h left",
-        "choose at least retention.ms 1d",
+        "group billing has stopped and would lose 6 unread records on partition 0. Let it run and commit, or choose at least retention.ms 1d",
         "readers.headroom",
     ] {
         assert!(verdict.message.contains(words), "{}", verdict.message);

@@ -36,7 +36,7 @@ pub fn runs_as_written(site: &Site) {
         ends_with(
             &shell.start(&plan),
             2,
-            "group tidemark-tutorial, partition 0: committed offset 4"
+            "6 unread records on partition 0"
         )
         .unwrap()
     );

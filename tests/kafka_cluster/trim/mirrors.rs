@@ -166,7 +166,7 @@ async fn a_stopped_mirror_blocks_a_lowering(mirror: &Mirror<'_>) {
 
     mirror.produce(250..280).await;
     let printed = until_printed(
-        &lowering(peers, "orders", ""),
+        &lowering(peers, "orders", "--verbose"),
         2,
         "mirror dr, partition 0: next offset 250",
     );
@@ -246,7 +246,7 @@ async fn a_discovered_mirror_only_keeps_records(peers: &Peers) {
 
     append(peers, "clicks", 1, &old).await;
     until_printed(
-        &lowering(peers, "clicks", ""),
+        &lowering(peers, "clicks", "--verbose"),
         2,
         "mirror backup, partition 1: no offset sync",
     );
@@ -266,7 +266,7 @@ async fn a_silent_mirror_counts_until_it_is_ignored(peers: &Peers) {
         0,
         "1 reader checked",
     );
-    let required = lowering(peers, "views", "--require-group retired");
+    let required = lowering(peers, "views", "--require-group retired --verbose");
     until_printed(&required, 2, "mirror retired, partition 0: next offset 2");
 
     let process = process(peers);
@@ -317,7 +317,7 @@ async fn a_mirror_is_found_under_any_separator(peers: &Peers) {
         peers.days(topic, &[], 10).await;
         sync_in(peers, syncs, topic, [1, 1], 0).await;
         let blocked = format!("mirror {name}, partition 0: next offset 2");
-        let printed = until_printed(&lowering(peers, topic, ""), 2, &blocked);
+        let printed = until_printed(&lowering(peers, topic, "--verbose"), 2, &blocked);
         assert!(printed.contains("MirrorMaker up to 3.4.0"), "{printed}");
         until_printed(
             &lowering(peers, topic, &format!("--ignore-group {name}")),

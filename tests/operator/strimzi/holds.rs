@@ -128,8 +128,8 @@ fn a_lowering_is_held(strimzi: &Strimzi, status: &str) {
         let words = shown.split_whitespace().collect::<Vec<_>>().join(" ");
         for part in [
             "SlowReader",
-            "group billing, partition 0",
-            "7 unread records (3-9)",
+            "blocked: group billing ",
+            "7 unread records on partition 0",
         ] {
             assert!(words.contains(part), "{part}: {shown}");
         }

@@ -87,7 +87,10 @@ pub fn document(report: &PlanOutput) -> String {
     let (shared, layout) = (SharedSentences::find(&listed, false), Layout::new(None, false));
     for one in listed.iter().filter(|one| one.attention() < Attention::Safe) {
         let body = render::body(layout, one, &shared, render::other_ways_out(one));
-        comment.push(&format!("\n{}", fenced(&(layout.line("", &one.headline()) + &body))));
+        comment.push(&format!(
+            "\n{}",
+            fenced(&(layout.line("", &one.headline()) + &body))
+        ));
     }
     if let Some(unchanged) = unchanged(&report.planned) {
         comment.push(&format!("\n{}\n", code(&unchanged)));
@@ -99,13 +102,20 @@ pub fn document(report: &PlanOutput) -> String {
         let lines = layout.line("", &topics) + &layout.sentences(&sentences);
         comment.push(&format!("\n{}", fenced(&lines)));
     }
-    let caveats = [shared.caveats.clone(), caveats_of_unchanged(&report.planned, false)].concat();
+    let caveats = [
+        shared.caveats.clone(),
+        caveats_of_unchanged(&report.planned, false),
+    ]
+    .concat();
     if !caveats.is_empty() {
         let lines = String::from_iter(caveats.iter().map(|caveat| layout.line("", caveat)));
         comment.push(&format!("\n{}", fenced(&lines)));
     }
-    if !listed.is_empty() && comment.push("\n<details><summary>Details, and the other ways out</summary>\n\n") {
-        listed.iter().for_each(|one| _ = comment.push(&details(one, &shared)));
+    if !listed.is_empty() && comment.push("\n<details><summary>Details, and the other ways out</summary>\n\n")
+    {
+        listed
+            .iter()
+            .for_each(|one| _ = comment.push(&details(one, &shared)));
         comment.text.push_str("</details>\n");
     }
     comment.finish()

@@ -81,8 +81,15 @@ pub(super) fn body(layout: Layout, one: &Planned, shared: &SharedSentences, hidd
     }
     // A step may have a command, which has to stay on one line to be copied.
     let unwrapped = Layout::new(None, false);
-    let first_step = Vec::from_iter(words.first_step().filter(|step| !left_out.contains(step)).cloned());
-    words.next_steps.retain(|step| !left_out.contains(step) && !first_step.contains(step));
+    let first_step = Vec::from_iter(
+        words
+            .first_step()
+            .filter(|step| !left_out.contains(step))
+            .cloned(),
+    );
+    words
+        .next_steps
+        .retain(|step| !left_out.contains(step) && !first_step.contains(step));
     text.push_str(&unwrapped.sentences(&first_step));
     text.push_str(&layout.sentences(&words.notes));
     // A message that has no parts has these already.
@@ -133,7 +140,10 @@ fn totals(layout: Layout, verdict: &Verdict) -> String {
     let headers = ["READER", "STATE", "BEHIND", "PARTITIONS", "WOULD LOSE"];
     let more = (verdict.more_readers > 0).then(|| format!("and {} more readers", verdict.more_readers));
     // The column STATE says that a reader has stopped.
-    let details = verdict.readers.iter().filter(|reader| layout.is_verbose || !reader.is_stopped);
+    let details = verdict
+        .readers
+        .iter()
+        .filter(|reader| layout.is_verbose || !reader.is_stopped);
     let details = details.filter_map(|reader| {
         Some(format!(
             "{}: {}",

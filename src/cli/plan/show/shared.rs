@@ -81,12 +81,17 @@ fn of_trim(one: &Planned) -> Vec<String> {
 
 /// What was not checked of the unchanged topics, each sentence once. Unless `is_verbose`, only the first few.
 pub(super) fn caveats_of_unchanged(planned: &[Planned], is_verbose: bool) -> Vec<String> {
-    let unchanged = Vec::from_iter(planned.iter().filter(|one| one.attention() == Attention::Unchanged));
+    let unchanged = Vec::from_iter(
+        planned
+            .iter()
+            .filter(|one| one.attention() == Attention::Unchanged),
+    );
     let caveats = grouped(&unchanged, |one| one.verdict.not_checked.clone());
     let most = if is_verbose { usize::MAX } else { MAX_NAMED };
-    let lines = caveats.iter().take(most).map(|(what, names)| {
-        format!("Not checked for {}: {what}.", text::escaped(&topics(names)))
-    });
+    let lines = caveats
+        .iter()
+        .take(most)
+        .map(|(what, names)| format!("Not checked for {}: {what}.", text::escaped(&topics(names))));
     let more = (caveats.len() > most).then(|| "--verbose shows what else was not checked.".to_owned());
     lines.chain(more).collect()
 }

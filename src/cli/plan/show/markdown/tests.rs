@@ -123,11 +123,18 @@ fn a_comment_can_be_found_again_and_its_verdicts_are_prose() {
 fn only_what_needs_attention_is_open() {
     let [blocked, safe, mut unchanged] = examples::three().try_into().unwrap();
     unchanged.verdict.add_not_checked("its fields");
-    let text = document(&report([vec![blocked], vec![safe; 15], vec![unchanged; 30]].concat()));
-    let folds = text.split("<details>").map(|part| part.rsplit("</details>").next().unwrap());
+    let text = document(&report(
+        [vec![blocked], vec![safe; 15], vec![unchanged; 30]].concat(),
+    ));
+    let folds = text
+        .split("<details>")
+        .map(|part| part.rsplit("</details>").next().unwrap());
     let open = String::from_iter(folds);
     assert!(open.lines().count() < 25, "{open}");
-    assert!(open.contains("would be deleted") && !open.contains("clicks"), "{open}");
+    assert!(
+        open.contains("would be deleted") && !open.contains("clicks"),
+        "{open}"
+    );
     assert_eq!(text.matches("its fields").count(), 1, "{text}");
 }
 

@@ -36,7 +36,10 @@ pub(super) fn for_block(impact: &Impact, reason: Reason) -> Vec<Remedy> {
 pub(super) fn for_slow_readers(facts: &Facts) -> Vec<Remedy> {
     let (readers, impact) = (&facts.readers.listed, &facts.readers.impact);
     let losses = &impact.losses;
-    let reads_from_start = impact.at_risk.iter().any(|risk| risk.reading == Reading::FromStart);
+    let reads_from_start = impact
+        .at_risk
+        .iter()
+        .any(|risk| risk.reading == Reading::FromStart);
     if readers.is_empty() || reads_from_start || !losses.gone.is_empty() || !losses.expired.is_empty() {
         return Vec::new();
     }
@@ -47,10 +50,19 @@ pub(super) fn for_slow_readers(facts: &Facts) -> Vec<Remedy> {
     let mut remedies = match losses.are_all_of_stopped_readers() {
         true => {
             let limits = at_least(&facts.readers.lowest_safe);
-            vec![Remedy::RunStoppedReader { is_one_reader, limits }, Remedy::ShortenMargin]
+            vec![
+                Remedy::RunStoppedReader {
+                    is_one_reader,
+                    limits,
+                },
+                Remedy::ShortenMargin,
+            ]
         }
         // The lowest limit for a reader that runs changes with every check, and so would the status.
-        false => vec![Remedy::AwaitReader { is_one_reader, limits: None }],
+        false => vec![Remedy::AwaitReader {
+            is_one_reader,
+            limits: None,
+        }],
     };
     // Ignoring a group that runs would end its protection for good, and ignoring a required one does nothing.
     let may_be_over = |reader: &ReaderTotal| {
@@ -58,7 +70,10 @@ pub(super) fn for_slow_readers(facts: &Facts) -> Vec<Remedy> {
     };
     if readers.iter().any(may_be_over) {
         let is_last = is_one_reader && losses.hints.leaves_no_reader;
-        remedies.push(Remedy::IgnoreIdleReader { is_one_reader, is_last });
+        remedies.push(Remedy::IgnoreIdleReader {
+            is_one_reader,
+            is_last,
+        });
     }
     remedies
 }

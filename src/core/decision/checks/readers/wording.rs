@@ -1,7 +1,8 @@
 //! The decision on the readers as a finding, with its sentences.
 use super::remedies;
 use crate::contract::{
-    ACCEPT_LOSS_ANNOTATION, MOST_READERS_LISTED, Outcome, ReaderKind, ReaderTotal, Remedy, Warning, totals_in_words,
+    ACCEPT_LOSS_ANNOTATION, MOST_READERS_LISTED, Outcome, ReaderKind, ReaderTotal, Remedy, Warning,
+    totals_in_words,
 };
 use crate::decision::finding::{Finding, Remarks, Ruling};
 use crate::decision::subject::subject;
@@ -144,8 +145,14 @@ fn remarks(facts: &Facts) -> Remarks {
             .push(format!("Earlier deletions took up to {lost} below the log start"));
     }
     if let Some(worst) = impact.at_risk.first().filter(|worst| !worst.lost.is_empty()) {
-        let lead = if impact.losses.len() > 1 { "Most at risk" } else { "At risk" };
-        remarks.details.push(format!("{lead}: {}", with_offsets(facts, worst)));
+        let lead = if impact.losses.len() > 1 {
+            "Most at risk"
+        } else {
+            "At risk"
+        };
+        remarks
+            .details
+            .push(format!("{lead}: {}", with_offsets(facts, worst)));
     }
     if let Some((partition, bytes)) = impact.arrivals {
         remarks.details.push(format!(
