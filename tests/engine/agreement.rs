@@ -144,7 +144,7 @@ impl Answers {
         same(
             "message",
             &message.as_str(),
-            &verdict.message.trim_end_matches('.'),
+            &verdict.short_message().trim_end_matches('.'),
         )?;
         same("message of the plan", &self.planned.message, &verdict.message)?;
         let listed = at_risk(&verdict.readers_at_risk);

@@ -51,12 +51,14 @@ async fn a_blocked_deletion_is_an_event_that_names_client_reader_and_records() {
     let mut events = scene.engine.recent_events(0);
     events.retain(|event| event.kind == EventKind::Refused);
     assert_eq!(
-        Vec::from_iter(events.iter().map(|event| &event.message)),
+        Vec::from_iter(events.iter().map(|event| event.message.split_once(". If ").unwrap().0)),
         [
             "DeleteRecords of client scene (User:ANONYMOUS, 127.0.0.1): t: deletion of records below offset 60 blocked: \
-             group billing, partition 0: committed offset 25, new log start 60, 35 unread records (25-59) would be deleted",
-            "DeleteTopics of client scene (User:ANONYMOUS, 127.0.0.1): t: deletion blocked: group billing, partition 0: \
-             committed offset 25, new log start 100, 75 unread records (25-99) would be deleted"
+             group billing would lose 35 unread records on partition 0. Let it catch up. At risk: group billing, \
+             partition 0: committed offset 25, new log start 60, 35 unread records (25-59) would be deleted",
+            "DeleteTopics of client scene (User:ANONYMOUS, 127.0.0.1): t: deletion blocked: group billing would lose 75 \
+             unread records on partition 0. Let it catch up. At risk: group billing, partition 0: committed offset 25, \
+             new log start 100, 75 unread records (25-99) would be deleted"
         ]
     );
     let published = tidemark_operator::events::of_engine(&events[0]).unwrap();

@@ -249,9 +249,9 @@ fn a_size_limit_below_what_is_unread_is_blocked() {
     crate::plan_rules::assert_ends(
         plan("2Ki"),
         2,
-        &["SlowReader", "more is unread than retention.bytes"],
+        &["SlowReader", "may lose up to 2 unread records on partition 0 at the next writes"],
     );
-    assert!(!plan("1Gi").run().contains("than retention.bytes"));
+    assert!(!plan("1Gi").run().contains("at the next writes"));
 }
 
 #[test]

@@ -34,8 +34,8 @@ fn fill_second_partition(simulation: &Simulation) {
 async fn assert_blocked_by_job(simulation: &mut Simulation) {
     declare(simulation, LOWERED).await;
     let (reason, message) = simulation.condition("RetentionApplied").unwrap();
-    let cause = "group flink, partition 1: no committed offset, reads from 0";
-    assert!(reason == "SlowReader" && message.contains(cause), "{message}");
+    let cause = "on partition 1 (assigned, no committed offset: reads from the log start)";
+    assert!(reason == "SlowReader" && message.contains("blocked: group flink ") && message.contains(cause), "{message}");
     commit(simulation, "flink", 1);
     settle(simulation).await;
     assert_ready(simulation, "Applied");

@@ -309,7 +309,7 @@ fn both_jobs_report_each_kind_of_change(shell: &Shell) {
             comment.starts_with("<!-- tidemark-plan -->") && comment.contains(text),
             "{comment}"
         );
-        let names_manifest = comment.contains("<summary><code>orders (topics/orders.yaml)");
+        let names_manifest = comment.contains("```text\norders (topics/orders.yaml)");
         assert!(code != 2 || names_manifest, "{comment}");
         let sarif = serde_json::from_str(&shell.read("plan/plan.sarif")).unwrap();
         schemas::validate("sarif-2.1.0.json", &sarif);

@@ -35,9 +35,9 @@ async fn a_lower_lag_waits_for_the_reader() {
             .apply_expecting("t", &lower, Outcome::Refused, "SlowReader")
             .await;
         assert_eq!(
-            verdict.message,
-            "t: min.compaction.lag.ms 30d → 36h blocked: group billing, partition 0: committed offset 1, at most 5 \
-             unread records (1-5) may be deleted by compaction"
+            verdict.short_message(),
+            "t: min.compaction.lag.ms 30d → 36h blocked: group billing may lose up to 5 unread records on partition 0 by \
+             compaction. Let it catch up"
         );
     }
     assert_eq!(set(&mut scene, "t", LAG, "0").await.0, POLICY_VIOLATION);
