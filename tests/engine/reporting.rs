@@ -51,7 +51,11 @@ async fn a_blocked_deletion_is_an_event_that_names_client_reader_and_records() {
     let mut events = scene.engine.recent_events(0);
     events.retain(|event| event.kind == EventKind::Refused);
     assert_eq!(
-        Vec::from_iter(events.iter().map(|event| event.message.split_once(". If ").unwrap().0)),
+        Vec::from_iter(
+            events
+                .iter()
+                .map(|event| event.message.split_once(". If ").unwrap().0)
+        ),
         [
             "DeleteRecords of client scene (User:ANONYMOUS, 127.0.0.1): t: deletion of records below offset 60 blocked: \
              group billing would lose 35 unread records on partition 0. Let it catch up. At risk: group billing, \

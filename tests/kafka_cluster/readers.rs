@@ -70,7 +70,10 @@ async fn every_kind_of_reader_blocks_a_lowering_until_it_has_committed() {
             _ => format!("group {kind}, partition 0: no committed offset"),
         };
         let printed = until_printed(&plan(kind), 2, &sentence);
-        assert!(printed.contains("retention.ms 7d → 1d is blocked (SlowReader)"), "{printed}");
+        assert!(
+            printed.contains("retention.ms 7d → 1d is blocked (SlowReader)"),
+            "{printed}"
+        );
     }
     let groups = orders.client.list_groups(NODE_ID).await.unwrap();
     assert!(

@@ -407,7 +407,13 @@ fn bounds_keep_a_vanished_group(scene: &Scene, since: &str) {
     eventually("its commit to be seen", TIMEOUT, || {
         let status = scene.status("wide").unwrap();
         let mut readers = status["plan"]["readersAtRisk"].as_array().into_iter().flatten();
-        let is_back = readers.any(|one| one["name"] == "worker-1" && one["position"] == 3 && one["detail"].as_str().is_none_or(|detail| !detail.starts_with("gone")));
+        let is_back = readers.any(|one| {
+            one["name"] == "worker-1"
+                && one["position"] == 3
+                && one["detail"]
+                    .as_str()
+                    .is_none_or(|detail| !detail.starts_with("gone"))
+        });
         is_back.then_some(()).ok_or_else(|| status.to_string())
     });
     scene.catch_up_on_wide(1..2);

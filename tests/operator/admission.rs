@@ -192,7 +192,12 @@ fn a_change_that_would_be_blocked_is_reported_when_it_is_applied() {
         reported[0].starts_with("doomed: blocked: billing would lose 300 records"),
         "{reported:?}"
     );
-    let keep = reported.last().unwrap().split_once("to keep it, run kubectl ").unwrap().1;
+    let keep = reported
+        .last()
+        .unwrap()
+        .split_once("to keep it, run kubectl ")
+        .unwrap()
+        .1;
     let keep = keep.split(' ').map(|word| word.trim_matches('\''));
     let patched = kubectl(&scene.kube, keep.chain(["--dry-run=server", "-o", "yaml"])).run();
     assert!(patched.contains("\n  deletionPolicy: Retain"), "{patched}");

@@ -249,7 +249,10 @@ fn a_size_limit_below_what_is_unread_is_blocked() {
     crate::plan_rules::assert_ends(
         plan("2Ki"),
         2,
-        &["SlowReader", "may lose up to 2 unread records on partition 0 at the next writes"],
+        &[
+            "SlowReader",
+            "may lose up to 2 unread records on partition 0 at the next writes",
+        ],
     );
     assert!(!plan("1Gi").run().contains("at the next writes"));
 }

@@ -35,7 +35,10 @@ async fn assert_blocked_by_job(simulation: &mut Simulation) {
     declare(simulation, LOWERED).await;
     let (reason, message) = simulation.condition("RetentionApplied").unwrap();
     let cause = "on partition 1 (assigned, no committed offset: reads from the log start)";
-    assert!(reason == "SlowReader" && message.contains("blocked: group flink ") && message.contains(cause), "{message}");
+    assert!(
+        reason == "SlowReader" && message.contains("blocked: group flink ") && message.contains(cause),
+        "{message}"
+    );
     commit(simulation, "flink", 1);
     settle(simulation).await;
     assert_ready(simulation, "Applied");

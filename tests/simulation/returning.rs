@@ -156,7 +156,9 @@ fn no_value_is_called_safe_while_changes_wait_for_skipped_records() {
         assert!(why.contains("may have skipped records from offset 1"), "{why}");
         let (_, message) = simulation.condition("RetentionApplied").unwrap();
         assert!(
-            message.contains("may have skipped from offset 1") && !message.contains("committed offset"),
+            message.contains("may have skipped records")
+                && message.contains(" orders,0,1")
+                && !message.contains("catch up"),
             "{message}"
         );
         skip(simulation, DAY_MS).await;

@@ -50,14 +50,12 @@ fn several_gone_groups_are_counted_and_go_with_one_pattern() {
         )
         .await;
         declare(simulation, LOWERED).await;
-        for words in [
-            "6 readers are gone",
-            "`tidemark readers`",
-            "takes patterns",
-            "you can remove that entry",
-        ] {
+        for words in ["6 readers are gone", "`tidemark readers`", "takes patterns"] {
             assert_says(simulation, words);
         }
+        assert_omits(simulation, "last seen");
+        let whole = simulation.plan(LOWERED).await.message;
+        assert!(whole.contains("you can remove that entry"), "{whole}");
         declare(
             simulation,
             Spec {
@@ -194,7 +192,7 @@ fn a_job_with_an_expired_offset_on_one_partition_is_not_called_gone() {
         declare(simulation, LOWERED).await;
         assert_says(
             simulation,
-            "next offset 2 (its offset has expired or was deleted)",
+            "6 unread records on partition 0 (its offset has expired or was deleted)",
         );
         assert_says(simulation, "until it commits there again");
         assert_omits(simulation, "ignor");

@@ -15,7 +15,12 @@ fn the_first_blocked_change_and_its_backup() {
     let mut engine = shell.serve_engine(&start);
     shell.until(&status, "Applied");
     assert!(shell.run(&lag).contains("billing"));
-    ends_with(&shell.start(&plan), 2, "would lose 6 unread records on partition 0").unwrap();
+    ends_with(
+        &shell.start(&plan),
+        2,
+        "would lose 6 unread records on partition 0",
+    )
+    .unwrap();
     assert!(shell.until(&lower, "SlowReader").contains(" 7d "));
 
     // Records, the position and the pending change all come back, although the power fails after each copy.

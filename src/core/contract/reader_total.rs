@@ -146,6 +146,16 @@ pub(crate) fn totals_in_words(totals: &[ReaderTotal], count: usize, lead: &str) 
     let names = ShortNames::new(named().map(|total| total.name.as_str()), MAX_NAME);
     let sentences = named().map(|total| {
         let partitions = text::plural(total.partitions, "partition");
+        // A time for each of several readers would hide the rest.
+        let detail = if total.is_gone && count > 1 {
+            Some("gone".to_owned())
+        } else {
+            total.detail.clone()
+        };
+        let total = ReaderTotal {
+            detail,
+            ..total.clone()
+        };
         format!(
             "{lead}{}",
             total.sentence(&names.shorten(&total.name), &partitions)

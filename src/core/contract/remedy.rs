@@ -119,7 +119,6 @@ impl RemedyKind {
     /// these.
     pub const OTHER_WAYS_OUT: &[Self] = &[
         Self::RemoveIgnoredEntry,
-        Self::RequireGroup,
         Self::IgnoreIdleReader,
         Self::ShortenMargin,
         Self::AcceptLossOnce,

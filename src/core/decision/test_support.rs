@@ -39,6 +39,17 @@ impl Checked {
         self
     }
 
+    /// With readers that have members, or that have none.
+    #[must_use]
+    pub fn with_live_readers(mut self, is_live: bool) -> Self {
+        self.facts
+            .readers
+            .listed
+            .iter_mut()
+            .for_each(|one| one.live = Some(is_live));
+        self
+    }
+
     pub fn verdict(&self) -> Verdict {
         let (facts, mut findings) = (self.facts.clone(), Findings::default());
         if let Some(finding) = Rule::Readers.check(&facts, &findings) {

@@ -143,8 +143,8 @@ fn a_group_that_commits_the_last_record_read_is_one_further() {
     assert_eq!(deletion(fetcher).reason, Reason::SlowReader);
     let blocked = deletion(group("mimir-0", 997));
     assert_eq!(
-        blocked.message(),
-        "deletion blocked: group mimir-0, partition 0: next offset 998 (commits the last record it has read: 997), \
+        blocked.verdict().explanation.details[0],
+        "At risk: group mimir-0, partition 0: next offset 998 (commits the last record it has read: 997), \
          new log start 1000, 2 unread records (998-999) would be deleted"
     );
     let mut watch = Watch::until_safe(&blocked, blocked.reason);
@@ -162,7 +162,7 @@ fn bounds_are_worded_as_bounds() {
             ..projection(days(30), Proposed::Rules(days(4)))
         };
         let verdict = check(projection, &[group("g", 250)], &ReadersPolicy::default()).verdict();
-        let (_, sentence) = verdict.message.split_once("250, ").unwrap();
+        let (_, sentence) = verdict.explanation.details[0].split_once("250, ").unwrap();
         let (start, records) = (
             verdict.partitions[0].shown_start(),
             verdict.readers_at_risk[0].shown_records(),

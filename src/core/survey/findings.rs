@@ -329,7 +329,8 @@ impl Inspection<'_> {
             false => self.or_raise(reader),
         };
         let restore = self.before_a_start(reader).map(|step| format!("{step}; then "));
-        if has_time && behind_ms < BETWEEN_RUNS_MS && restore.is_none() && reader.is_reported() {
+        let is_between_runs = behind_ms < BETWEEN_RUNS_MS && !reader.is_gone() && reader.is_reported();
+        if is_between_runs && has_time && restore.is_none() {
             return None;
         }
         let restore = restore.unwrap_or_default();

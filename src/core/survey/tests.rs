@@ -137,7 +137,7 @@ fn the_last_record_that_is_read_changes_neither_advice_nor_rank() {
 fn each_finding_has_its_cause_and_the_most_bytes_come_first() {
     assert_eq!(kinds(topic(Vec::new())), [(FindingKind::NoReaders, 300_000)]);
     assert_eq!(kinds(topic(vec![group("a", 99, MINUTE)])), []);
-    let mut read = topic(vec![group("a", 90, DAY), group("b", 20, 8 * DAY)]);
+    let mut read = topic(vec![group("a", 90, 2 * DAY), group("b", 20, 8 * DAY)]);
     read.advice = Some(RetentionAdvice {
         retention_ms: 11 * DAY,
         outage_ms: DEFAULT_OUTAGE_MS,
@@ -165,9 +165,17 @@ fn each_finding_has_its_cause_and_the_most_bytes_come_first() {
 }
 
 #[test]
+fn a_job_between_two_runs_is_a_finding_only_with_less_than_a_week_left() {
+    let mut job = group("job", 90, 11 * HOUR);
+    assert_eq!(kinds(topic(vec![job.clone()])), []);
+    job.positions[0].headroom_ms = Some(6 * DAY);
+    assert_eq!(kinds(topic(vec![job])), [(FindingKind::StoppedGroup, 30_000)]);
+}
+
+#[test]
 fn a_job_is_stopped_only_by_the_partitions_that_it_has_begun() {
     for (position, is_stopped) in [(100, false), (90, true)] {
-        let mut job = group("job", position, DAY);
+        let mut job = group("job", position, 2 * DAY);
         job.positions.push(PositionSurvey {
             partition: 1,
             unread: 6,
@@ -428,7 +436,7 @@ fn a_group_that_is_gone_needs_its_offsets_restored_unless_the_storage_resumes_th
         (true, false, "restore its offsets"),
         (true, true, "start its consumers"),
     ] {
-        let mut stopped = group("a", 90, DAY);
+        let mut stopped = group("a", 90, 2 * DAY);
         stopped.positions[0].is_gone = is_gone;
         let topic = TopicSurvey {
             resumes_expired_offsets,

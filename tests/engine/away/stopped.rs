@@ -56,6 +56,19 @@ async fn a_group_whose_members_have_left_blocks_a_limit_that_leaves_it_less_than
     ] {
         assert!(verdict.message.contains(words), "{}", verdict.message);
     }
+    let mut advised = verdict.clone();
+    advised.advise("t", false);
+    assert!(
+        advised.opening().ends_with("or choose retention.ms 8d"),
+        "{}",
+        advised.message
+    );
+    assert_eq!(
+        advised.message.matches("choose ").count(),
+        1,
+        "{}",
+        advised.message
+    );
     assert_eq!(
         verdict.lowering.unwrap().records,
         0,

@@ -33,12 +33,7 @@ pub fn runs_as_written(site: &Site) {
     );
     println!(
         "{}",
-        ends_with(
-            &shell.start(&plan),
-            2,
-            "6 unread records on partition 0"
-        )
-        .unwrap()
+        ends_with(&shell.start(&plan), 2, "6 unread records on partition 0").unwrap()
     );
     let _run = shell.serve(&run);
     assert!(shell.until(&status, "SlowReader").contains(" 7d "));

@@ -255,7 +255,11 @@ async fn a_discovered_mirror_only_keeps_records(peers: &Peers) {
 async fn a_silent_mirror_counts_until_it_is_ignored(peers: &Peers) {
     peers.days("views", &[], 10).await;
     sync(peers, "retired", "views", 1, 8).await;
-    let printed = until_printed(&lowering(peers, "views", ""), 2, "next offset 2 (gone, last seen");
+    let printed = until_printed(
+        &lowering(peers, "views", "--verbose"),
+        2,
+        "next offset 2 (gone, last seen",
+    );
     assert!(
         printed.contains("if it will not return") && !printed.contains("Wait for"),
         "{printed}"

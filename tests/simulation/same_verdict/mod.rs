@@ -265,7 +265,7 @@ impl<B: BackEnd> Play<'_, B> {
         } else if advice.contains("readers.ignored") && message.contains(name) {
             (self.spec.required, self.spec.ignored) = (None, Some(name));
         }
-        self.spec.needs_reader = !message.contains("spec.readers.whenNone: Allow");
+        self.spec.needs_reader = !advice.contains("whenNone: Allow");
         self.back_end.declare(self.spec).await;
         self.back_end.settle(self.history.change).await;
         if is_gone && self.history.change != Change::Deletion {

@@ -50,6 +50,29 @@ fn on_loss(on_loss: OnLoss) -> ReadersPolicy {
 }
 
 #[test]
+fn ignoring_is_offered_only_for_a_group_that_does_not_run() {
+    let slow = [Reader::group("billing", [PositionState::At(250)])];
+    let blocked = check_readers(
+        &[projection(0, lowering())],
+        &slow,
+        &ReadersPolicy::default(),
+        &mut all_data,
+    );
+    for is_live in [true, false] {
+        let verdict = blocked.clone().with_live_readers(is_live).verdict();
+        assert_eq!(
+            verdict.message.contains("readers.ignored"),
+            !is_live,
+            "{verdict:?}"
+        );
+        assert!(
+            verdict.short_message().ends_with("partition 0. Let it catch up"),
+            "{verdict:?}"
+        );
+    }
+}
+
+#[test]
 fn the_message_names_reader_partition_position_start_and_records() {
     let slow = Reader::group("billing", [PositionState::Absent, PositionState::At(250)]);
     let projections = [
@@ -57,8 +80,9 @@ fn the_message_names_reader_partition_position_start_and_records() {
         projection(1, lowering()),
     ];
     let impact = check_readers(&projections, &[slow], &ReadersPolicy::default(), &mut all_data);
-    let blocked = "retention.ms 30d → 108h blocked: group billing, partition 1: committed offset 250, new log start 600, \
-                   350 unread records (250-599) would be deleted";
+    let blocked = "retention.ms 30d → 108h blocked: group billing would lose 350 unread records on partition 1. Let it \
+                   catch up. At risk: group billing, partition 1: committed offset 250, new log start 600, 350 unread \
+                   records (250-599) would be deleted. If the reader will not return, list it under spec.readers.ignored";
     assert_eq!(impact.message(), blocked);
     assert_eq!(
         impact.clone().on("orders").message(),

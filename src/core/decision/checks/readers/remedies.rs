@@ -36,11 +36,9 @@ pub(super) fn for_block(impact: &Impact, reason: Reason) -> Vec<Remedy> {
 pub(super) fn for_slow_readers(facts: &Facts) -> Vec<Remedy> {
     let (readers, impact) = (&facts.readers.listed, &facts.readers.impact);
     let losses = &impact.losses;
-    let reads_from_start = impact
-        .at_risk
-        .iter()
-        .any(|risk| risk.reading == Reading::FromStart);
-    if readers.is_empty() || reads_from_start || !losses.gone.is_empty() || !losses.expired.is_empty() {
+    let mut at_risk = impact.at_risk.iter();
+    let cannot_catch_up = at_risk.any(|risk| risk.reading == Reading::FromStart || risk.has_skipped);
+    if readers.is_empty() || cannot_catch_up || !losses.gone.is_empty() || !losses.expired.is_empty() {
         return Vec::new();
     }
     if readers.iter().any(|reader| reader.kind == ReaderKind::Declared) {

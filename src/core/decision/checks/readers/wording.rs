@@ -171,6 +171,10 @@ fn remarks(facts: &Facts) -> Remarks {
     if (outcome, reported_reason(reason, readers)) == (Outcome::Refused, Reason::SlowReader) {
         remarks.remedies.extend(remedies::for_slow_readers(facts));
     }
+    // Requiring a group ends no block, so it is not the first step.
+    remarks
+        .remedies
+        .sort_by_key(|remedy| matches!(remedy, Remedy::RequireGroup { .. }));
     remarks
 }
 
