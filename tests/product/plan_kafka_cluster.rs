@@ -56,6 +56,15 @@ fn its_readers_and_rules_count_for_topics_and_kafka_topics() {
     cluster.write("new/cluster.yaml", &kafka_cluster(MIN_AGE));
     let set = cluster.plan("--topic orders --set retention.ms=20d --readers new/cluster.yaml");
     assert_ends(set, 2, &["BelowMinAge"]);
+
+    const UNUSED: &str = "not checked for Topics without spec.clusterRef";
+    assert!(!assert_ends(cluster.plan("-f new"), 2, &["BelowMinAge"]).contains(UNUSED));
+    cluster.write(
+        "new/orders.yaml",
+        &topic(20).replace("clusterRef: {name: prod}, ", ""),
+    );
+    assert_ends(cluster.plan("-f new"), 0, &[UNUSED]);
+    assert!(!assert_ends(cluster.plan("-f new/orders.yaml"), 0, &[]).contains(UNUSED));
 }
 
 #[test]

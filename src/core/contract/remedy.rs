@@ -53,7 +53,10 @@ sentences! {
         format!("Let {} run and commit{}", whom(is_one_reader), or_choose(limits));
     StartAbsentGroup { limits: Option<String> } => format!("Start it{}", or_choose(limits));
     ShortenMargin => "To give a stopped reader less time, set a shorter safety margin with spec.readers.headroom";
-    CoverDeclaredReader => "Choose limits that keep records for longer than its behindAtMost";
+    CoverDeclaredReader { limits: Option<String> } => format!(
+        "Choose {}, because all that has arrived within its behindAtMost counts as unread",
+        limits.as_deref().unwrap_or("higher limits")
+    );
     RaiseForReader { limits: Vec<SafeLimit>, can_be_ignored: bool } => format!(
         "To cover what the reader has needed, choose {}{}",
         Vec::from_iter(limits.iter().map(SafeLimit::shown)).join(" and "),

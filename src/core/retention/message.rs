@@ -96,7 +96,7 @@ impl AtRisk {
             ReaderKind::Group | ReaderKind::Required => "committed offset",
             ReaderKind::Fetcher => "fetch offset",
             ReaderKind::Share => "start offset",
-            ReaderKind::Declared => "offset derived from behindAtMost",
+            ReaderKind::Declared => "by its behindAtMost at offset",
             ReaderKind::Mirror => "next offset",
         };
         let mut text = format!("{reader}, partition {}: ", self.partition);

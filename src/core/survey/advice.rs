@@ -107,6 +107,9 @@ impl Verdict {
             is_one_reader,
             limits: limits.clone(),
         });
+        self.reword_next_step(&Remedy::CoverDeclaredReader {
+            limits: limits.clone(),
+        });
         self.reword_next_step(&Remedy::StartAbsentGroup { limits });
     }
 

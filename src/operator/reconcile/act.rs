@@ -91,7 +91,7 @@ impl<S: Backend> Reconciler<S> {
                     let result = self.storage.delete(name, request).await;
                     fail_point("reconcile::deleted");
                     let gone = gone(&result);
-                    let blocked = || Some(events::deletion_held(&result.as_ref().ok()?.message));
+                    let blocked = || Some(events::deletion_held(&result.as_ref().ok()?.short_message()));
                     effects.deletion_event = gone.clone().or_else(blocked);
                     effects.answer = Some(result);
                     if gone.is_none() && plan::deletion_awaits_storage(topic) {

@@ -402,7 +402,7 @@ pub(super) fn compare(base: Option<&Read>, now: &Read, is_bound: bool, input: &m
 }
 
 /// What the operator does differently with the Topics that are planned, by KafkaCluster.
-pub(super) fn remarks(items: &[PlanItem], has_rules: bool) -> Vec<String> {
+pub(super) fn remarks(items: &[PlanItem], has_rules: bool, has_clusters: bool) -> Vec<String> {
     let manifests = items
         .iter()
         .filter(|item| item.needs_check())
@@ -414,7 +414,12 @@ pub(super) fn remarks(items: &[PlanItem], has_rules: bool) -> Vec<String> {
         )
     });
     let remarks = manifests.filter_map(|declared| {
-        let name = shortened(&declared.topic.cluster()?.1);
+        let Some((_, name)) = declared.topic.cluster() else {
+            let remark = "The readers and rules of a KafkaCluster are not checked for Topics without spec.clusterRef; name it \
+                          there, or give it to --readers";
+            return (has_clusters && !has_rules && declared.origin == Origin::Topic).then(|| remark.to_owned());
+        };
+        let name = shortened(&name);
         match declared.cluster {
             ClusterBinding::None if !has_rules => Some(format!(
                 "The readers and rules of KafkaCluster {name} are not checked; add its manifest to --file, or give it \

@@ -176,7 +176,10 @@ impl ManifestFlags {
         let kafkas = selector::strimzi_clusters(in_files.chain(in_plans));
         selector::select(selector, is_known, &kafkas, &mut input);
         match on_kafka {
-            true => input.remarks = kafka_clusters::remarks(&input.items, rules.is_some()),
+            true => {
+                input.remarks =
+                    kafka_clusters::remarks(&input.items, rules.is_some(), !now.clusters.is_empty())
+            }
             false => keep_to_topics(&mut input),
         }
         Ok(input)

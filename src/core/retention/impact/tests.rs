@@ -65,11 +65,32 @@ fn ignoring_is_offered_only_for_a_group_that_does_not_run() {
             !is_live,
             "{verdict:?}"
         );
+        let step = if is_live {
+            "Let it catch up"
+        } else {
+            "Let it run and commit"
+        };
         assert!(
-            verdict.short_message().ends_with("partition 0. Let it catch up"),
+            verdict.short_message().ends_with(&format!("partition 0. {step}")),
             "{verdict:?}"
         );
     }
+}
+
+#[test]
+fn a_required_group_without_a_commit_is_to_run_first() {
+    let policy = ReadersPolicy {
+        required: vec!["ledger".to_owned()],
+        ..ReadersPolicy::default()
+    };
+    let verdict = check_readers(&[projection(0, lowering())], &[], &policy, &mut all_data).verdict();
+    assert_eq!(verdict.reason, Reason::ReaderUnknown);
+    assert!(
+        verdict
+            .opening()
+            .ends_with("no committed offset). Let it run and commit"),
+        "{verdict:?}"
+    );
 }
 
 #[test]

@@ -2,7 +2,7 @@
 use crate::contract::{Outcome, ReaderKind, ReaderTotal, Remedy, SafeLimit};
 use crate::decision::Facts;
 use crate::reason::Reason;
-use crate::retention::{Impact, Losses, Reading};
+use crate::retention::{AtRisk, CountedPosition, Impact, Losses, Reading, Unknown};
 
 /// The remedies where waiting does not help: for readers that are gone, a misspelt name, a topic without a known reader.
 pub(super) fn for_block(impact: &Impact, reason: Reason) -> Vec<Remedy> {
@@ -42,7 +42,11 @@ pub(super) fn for_slow_readers(facts: &Facts) -> Vec<Remedy> {
         return Vec::new();
     }
     if readers.iter().any(|reader| reader.kind == ReaderKind::Declared) {
-        return Vec::from_iter(facts.alteration().map(|_| Remedy::CoverDeclaredReader));
+        return Vec::from_iter(
+            facts
+                .alteration()
+                .map(|_| Remedy::CoverDeclaredReader { limits: None }),
+        );
     }
     let is_one_reader = readers.len() == 1;
     let mut remedies = match losses.are_all_of_stopped_readers() {
@@ -56,7 +60,13 @@ pub(super) fn for_slow_readers(facts: &Facts) -> Vec<Remedy> {
                 Remedy::ShortenMargin,
             ]
         }
-        // The lowest limit for a reader that runs changes with every check, and so would the status.
+        // The lowest limit for a reader that is behind changes with every check, and so would the status.
+        false if readers.iter().all(|reader| reader.live == Some(false)) => {
+            vec![Remedy::RunStoppedReader {
+                is_one_reader,
+                limits: None,
+            }]
+        }
         false => vec![Remedy::AwaitReader {
             is_one_reader,
             limits: None,
@@ -74,6 +84,19 @@ pub(super) fn for_slow_readers(facts: &Facts) -> Vec<Remedy> {
         });
     }
     remedies
+}
+
+/// The remedy for required groups that have yet to commit.
+pub(super) fn for_first_commit(impact: &Impact) -> Option<Remedy> {
+    let is_new = |risk: &AtRisk| risk.counted_position == CountedPosition::Unknown(Unknown::NeverCommitted);
+    impact
+        .at_risk
+        .iter()
+        .any(is_new)
+        .then(|| Remedy::RunStoppedReader {
+            is_one_reader: impact.losses.reader_count() == 1,
+            limits: None,
+        })
 }
 
 /// `at least retention.ms 1d`; `None` without a limit.

@@ -168,8 +168,12 @@ fn remarks(facts: &Facts) -> Remarks {
     remarks.remedies.extend(of_storage.remedies);
     remarks.notes.extend(of_storage.notes);
     remarks.details.extend(of_storage.details);
-    if (outcome, reported_reason(reason, readers)) == (Outcome::Refused, Reason::SlowReader) {
-        remarks.remedies.extend(remedies::for_slow_readers(facts));
+    match (outcome, reported_reason(reason, readers)) {
+        (Outcome::Refused, Reason::SlowReader) => remarks.remedies.extend(remedies::for_slow_readers(facts)),
+        (Outcome::Refused, Reason::ReaderUnknown) => {
+            remarks.remedies.extend(remedies::for_first_commit(impact))
+        }
+        _ => {}
     }
     // Requiring a group ends no block, so it is not the first step.
     remarks
