@@ -159,11 +159,17 @@ async fn a_topic_of_a_cluster_is_kept_as_its_manifest_says() {
         managed.setting("retention.ms").await,
         Some((168 * HOUR).to_string())
     );
-    let message = managed.status().unwrap()["conditions"].to_string();
+    let conditions = managed.status().unwrap()["conditions"].take();
     assert!(
-        message.contains("billing") && message.matches("Not checked: readers without commits").count() == 1,
-        "{message}"
+        conditions[0]["message"].to_string().contains("billing"),
+        "{conditions}"
     );
+    for condition in conditions.as_array().unwrap() {
+        assert!(
+            condition["message"].as_str().unwrap().chars().count() <= 300,
+            "{condition}"
+        );
+    }
 
     // Clamped: twelve hours above the oldest unread record, which is two days old.
     managed.declare("{partitions: 2, config: {retention.ms: 1d}, readers: {onLoss: Clamp, headroom: 6m}}");

@@ -61,7 +61,10 @@ fn plans(bootstrap: &str) {
     assert_eq!(code, Some(0), "{text}");
     let (code, text) = declared("3d");
     assert_eq!(code, Some(2), "{text}");
-    assert!(text.contains("declared reader spark, partition 0"), "{text}");
+    assert!(
+        text.contains("declared reader spark may lose up to 20 "),
+        "{text}"
+    );
 
     let strimzi = |name: &str, config: &str| {
         plan(&format!(

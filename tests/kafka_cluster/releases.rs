@@ -253,7 +253,8 @@ fn the_job_blocks_a_lowering(scene: &Scene) {
     let mut run = scene.run(&Build::current());
     eventually("the job to block the change", TIMEOUT, || {
         let status = scene.status(GROWN).unwrap().to_string();
-        let is_blocked = status.contains("group billing, partition 1") && status.contains("(0-9)");
+        let is_blocked =
+            status.contains("blocked: group billing ") && status.contains("10 unread records on partition 1");
         is_blocked.then_some(()).ok_or(status)
     });
     assert!(run.stop().success());

@@ -347,7 +347,7 @@ fn a_file_of_readers(shell: &Shell) {
         |_| {},
     );
     let entry = r#"- {topics: ["lowered"], acceptLoss: "retention.ms=86400000 segment.ms=3600000"}"#;
-    with(&overlay("readers.yaml"), "-f one.json", 2, entry);
+    with(&overlay("readers.yaml"), "-f one.json --verbose", 2, entry);
     with(entry, "-f one.json", 0, "deletes unread records (LossAccepted)");
     with(
         &entry.replace("86400000", "86400001"),

@@ -48,7 +48,7 @@ impl HeldEdit {
             reported: String::new(),
         };
         held.reported = held.report(node);
-        let event = format!("blocked: group {reader} ");
+        let event = format!(": group {reader} would lose ");
         assert!(held.reported.contains(&event), "{}", held.reported);
         node.eventually(
             "the event that says what was refused",

@@ -313,7 +313,7 @@ fn a_broken_max_age_is_reported_and_leaves_the_topic_ready(scene: &Scene) {
     );
     assert_eq!(
         event(kube, "visits", "WorstCaseExceedsMaxAge"),
-        format!("MaxAgeOk is False: {}", warnings[0])
+        warnings[0].replacen("visits", "MaxAgeOk is False", 1)
     );
     apply(
         kube,

@@ -118,7 +118,7 @@ pub fn a_slow_reader_holds_a_lowering_back_until_it_has_read_on(kube: &KubeApi) 
     assert_eq!(log_start(&engine, "orders"), 0);
     let at_risk = &orders["status"]["plan"]["readersAtRisk"][0]["recordsAtRisk"];
     let reported = event(kube, "orders", "Refused");
-    for words in ["billing", "partition 0", "100", &at_risk.to_string()] {
+    for words in ["billing", "partition 0", &at_risk.to_string()] {
         assert!(reported.contains(words), "{words}: {reported}");
     }
     let row = kubectl(kube, ["get", "topics", "orders"]).run();

@@ -428,7 +428,7 @@ mod needs_peers {
         }
         let screen = shop.on_a_terminal(80, "plan -f new --base old");
         assert!(screen.lines().count() <= 24, "{screen}");
-        let of_one = shop.on_a_terminal(80, "plan -f new/t40.yaml");
+        let of_one = shop.on_a_terminal(80, "plan -f new/t40.yaml --verbose");
         assert!(of_one.contains("tidemark.dev/accept-loss="), "{of_one}");
         assert!(
             screen.contains("77 other topics apply safely") && screen.contains("3 blocked, 77 safe"),

@@ -107,7 +107,13 @@ fn keys_that_are_reset(shell: &Shell) {
     let removed = json!({"name": "same", "config": before});
     let removed = [entry("kafka_topic.a", &["update"], topic("same", MONTH), removed)];
     let readable = "retention.ms=default segment.ms=3600000";
-    planned(shell, &removed, "", 2, &format!("acceptLoss: \"{readable}\""));
+    planned(
+        shell,
+        &removed,
+        "--verbose",
+        2,
+        &format!("acceptLoss: \"{readable}\""),
+    );
     for (words, code) in [
         (readable, 0),
         ("segment.ms=3600000", 0),

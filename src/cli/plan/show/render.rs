@@ -1,7 +1,7 @@
 //! A verdict as text: a headline, the readers with their totals, and what to do. Partitions and proofs are for those
 //! who ask.
 use tidemark_core::contract::{
-    ClosestReader, Explanation, Outcome, PartitionVerdict, ReaderAtRisk, ReaderKind, SafeLimit,
+    ClosestReader, Explanation, Outcome, PartitionVerdict, ReaderAtRisk, ReaderKind, RemedyKind, SafeLimit,
     SettingChange, Verdict, WarningKind,
 };
 use tidemark_core::reason::Reason;
@@ -59,9 +59,14 @@ pub(super) fn for_verbose(one: &Planned, layout: Layout) -> Vec<String> {
     sentences
 }
 
+/// The steps that a short verdict leaves out. Whoever has tried to accept the loss already gets the value that fits.
 pub(super) fn other_ways_out(one: &Planned) -> Vec<String> {
+    let has_tried = one.verdict.warning_kinds.contains(&WarningKind::UnfitAcceptance);
     let words = one.verdict.parts();
-    words.other_ways_out().map(|(step, _)| step.clone()).collect()
+    let steps = words
+        .other_ways_out()
+        .filter(|(_, kind)| !has_tried || *kind != RemedyKind::AcceptLossOnce);
+    steps.map(|(step, _)| step.clone()).collect()
 }
 
 /// All below the headline. What is `shared` with other verdicts and the sentences `hidden` are left out.
