@@ -58,10 +58,10 @@ async fn a_blocked_deletion_is_an_event_that_names_client_reader_and_records() {
         ),
         [
             "DeleteRecords of client scene (User:ANONYMOUS, 127.0.0.1): t: deletion of records below offset 60 blocked: \
-             group billing would lose 35 unread records on partition 0. Let it catch up. At risk: group billing, \
+             group billing would lose 35 unread records on partition 0. Let it run and commit. At risk: group billing, \
              partition 0: committed offset 25, new log start 60, 35 unread records (25-59) would be deleted",
             "DeleteTopics of client scene (User:ANONYMOUS, 127.0.0.1): t: deletion blocked: group billing would lose 75 \
-             unread records on partition 0. Let it catch up. At risk: group billing, partition 0: committed offset 25, \
+             unread records on partition 0. Let it run and commit. At risk: group billing, partition 0: committed offset 25, \
              new log start 100, 75 unread records (25-99) would be deleted"
         ]
     );

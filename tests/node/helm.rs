@@ -45,7 +45,7 @@ fn a_release_is_installed_upgraded_rolled_back_and_uninstalled() {
     node.shell(&format!("{KCAT_WITH_TIMEOUTS}\n{lag}"));
     drop(forwarding);
     // An apply goes through without a warning until the API server can reach the webhook.
-    prints(node, DRY_RUN, "Warning: blocked");
+    prints(node, DRY_RUN, "Warning: orders: blocked");
     let printed = node.shell(&format!("exec 2>&1\n{lower}"));
     assert_shows(&blocked, &printed);
     the_readme_agrees(node, &install, &printed);

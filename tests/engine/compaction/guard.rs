@@ -37,7 +37,7 @@ async fn a_lower_lag_waits_for_the_reader() {
         assert_eq!(
             verdict.short_message(),
             "t: min.compaction.lag.ms 30d → 36h blocked: group billing may lose up to 5 unread records on partition 0 by \
-             compaction. Let it catch up"
+             compaction. Let it run and commit"
         );
     }
     assert_eq!(set(&mut scene, "t", LAG, "0").await.0, POLICY_VIOLATION);
@@ -94,7 +94,10 @@ async fn adding_compact_is_checked_and_warns_also_at_rest() {
     let at_rest = AtRest::open(&config.data, scratch.path(), config.check_interval, clock).unwrap();
     let planned = at_rest.plan("t", &compacted().0).unwrap();
     assert_eq!(planned.reason, "SlowReader");
-    assert_has(&planned.message, &verdict.message);
+    // At rest it is unknown whether the group has members, so the first step differs.
+    assert_eq!(planned.brief(), verdict.brief());
+    assert_eq!(planned.explanation.details, verdict.explanation.details);
+    assert_eq!(planned.warnings, verdict.warnings);
     assert_eq!(at_rest.plan("t", &lag(HOUR).0).unwrap().reason, "Applied");
     drop(at_rest);
 
