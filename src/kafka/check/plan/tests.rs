@@ -50,7 +50,7 @@ async fn a_reader_behind_is_named_with_what_it_may_lose() {
     let verdict = planned(&client, &[("retention.ms", 3 * HOUR)]).await;
     assert_eq!(outcome(&verdict), (Outcome::Refused, Reason::SlowReader));
     let expected = "orders: retention.ms 7d → 3h blocked: group billing may lose up to 6 unread records on partition 0. Let it \
-        catch up. At risk: group billing, partition 0: committed offset 2, new log start at most 8, \
+        run and commit. At risk: group billing, partition 0: committed offset 2, new log start at most 8, \
         at most 6 unread records (2-7) may be deleted. Partition 0 blocks the change: the next unread record is older \
         than retention.ms, or will be within the safety margin (readers.headroom). Waiting helps if the reader advances. ";
     assert!(verdict.message.starts_with(expected), "{}", verdict.message);
