@@ -106,6 +106,10 @@ fn a_kubectl_manifest_is_checked_like_the_manifest_in_it() {
         &["applies safely"],
     );
     let hidden = with("sensitive_fields", json!(["spec.config"]));
-    let printed = assert_ends(plan("update", &hidden, &attributes(4)), 2, &["(sensitive)"]);
+    let printed = assert_ends(
+        plan("update", &hidden, &attributes(4)),
+        2,
+        &["(sensitive)", "Let it "],
+    );
     assert!(!printed.contains("90d"), "{printed}");
 }

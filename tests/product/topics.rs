@@ -54,6 +54,8 @@ async fn the_lowest_safe_value_is_accepted_and_frees_what_topics_says() {
     let all = ask(&engine, "topics");
     assert_eq!(all["topics"][0]["lowestSafeRetentionMs"], 241 * HOUR, "{all:#}");
     assert_eq!(all["findings"][0]["kind"], "AbandonedGroup", "{all:#}");
+    let page = tidemark(["topics", "--control", engine.control()]).run();
+    assert!(!page.contains("undeclared"), "{page}");
 
     let report = ask(&engine, "topics days --ignore-group c0ffee00-*");
     let topic = &report["topics"][0];
@@ -134,6 +136,7 @@ async fn advice_goes_by_the_limits_of_a_partition() {
     let page = tidemark(["topics", "--control", engine.control()]).run();
     assert!(page.contains("  config:\n    segment.ms: 1d\n"), "{page}");
     assert!(page.contains(" 30d ") && !page.contains(" 7d"), "{page}");
+    assert!(page.contains("undeclared: audit.\n"), "{page}");
     assert_eq!(topic["advisedRetentionMs"], Value::Null);
 
     let mut desired = desired;

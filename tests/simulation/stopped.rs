@@ -479,10 +479,11 @@ fn where_nobody_will_watch_a_group_that_has_left_keeps_its_margin_at_the_end_of_
 }
 
 #[test]
-fn the_end_of_the_log_is_safe_for_members_a_job_or_a_quiet_topic() {
+fn the_end_of_the_log_is_safe_for_members_a_job_that_has_just_read_or_a_quiet_topic() {
     for (membership, has_member, age_ms, outcome) in [
         (Membership::Classic, true, HOUR_MS, Outcome::Applied),
-        (Membership::None, false, HOUR_MS, Outcome::Applied),
+        (Membership::None, false, MINUTE_MS, Outcome::Applied),
+        (Membership::None, false, 8 * DAY_MS + HOUR_MS, Outcome::Applied),
         (Membership::Classic, false, 8 * DAY_MS + HOUR_MS, Outcome::Applied),
         (Membership::Classic, false, 8 * DAY_MS - HOUR_MS, Outcome::Refused),
     ] {
@@ -494,6 +495,23 @@ fn the_end_of_the_log_is_safe_for_members_a_job_or_a_quiet_topic() {
             assert_outcome(&plan(simulation, 6 * HOUR_MS).await, outcome);
         });
     }
+}
+
+#[test]
+fn a_job_that_has_had_nothing_to_read_for_a_while_may_come_back_only_tomorrow() {
+    play(Membership::None, HOUR_MS, async |simulation| {
+        simulation.world().catch_up("billing", ORDERS);
+        let verdict = plan(simulation, 6 * HOUR_MS).await;
+        assert_outcome(&verdict, Outcome::Refused);
+        let opening = verdict.opening();
+        for words in [
+            "group billing may have stopped",
+            "Choose at least retention.ms 23h",
+        ] {
+            assert!(opening.contains(words), "{opening}");
+        }
+        assert_outcome(&plan(simulation, 23 * HOUR_MS).await, Outcome::Applied);
+    });
 }
 
 #[test]

@@ -157,6 +157,9 @@ fn without_values(topic: &str, verdict: Verdict) -> Verdict {
         bare.explanation.sums_up_readers = true;
         bare.add_sentence(&finding);
     }
+    for step in verdict.next_steps_without_limits() {
+        bare.add_next_step(step);
+    }
     if !verdict.warnings.is_empty() || verdict.endangered_reader().is_some() {
         bare.add_warning("the check has a warning that would show them".to_owned());
     }

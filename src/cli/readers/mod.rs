@@ -228,7 +228,7 @@ fn expiry_note(rows: &[ReaderRow]) -> Option<String> {
         .filter_map(|row| Some((row.reader.as_str(), row.expires_after_ms?)));
     let mut groups: BTreeMap<&str, i64> = expiring.collect();
     let (first, kept_ms) = groups.pop_first()?;
-    let warning = offsets_expire(first, false, kept_ms);
+    let warning = offsets_expire(first, kept_ms);
     if groups.is_empty() {
         return Some(warning);
     }

@@ -202,16 +202,22 @@ impl Verdict {
         self.add_next_step(remedy);
     }
 
-    /// Words the next step of the same kind anew, if it has one.
-    pub(crate) fn reword_next_step(&mut self, remedy: &Remedy) {
-        let mut kinds = self.explanation.next_step_kinds.iter();
-        let place = kinds.position(|kind| *kind == remedy.kind());
-        if self.is_in_parts()
-            && let Some(step) = place.and_then(|place| self.explanation.next_steps.get_mut(place))
-        {
-            *step = remedy.to_string();
-            self.render();
-        }
+    /// Words each next step anew for whose kind `anew` has one.
+    pub(crate) fn reword_next_steps(&mut self, anew: impl Fn(RemedyKind) -> Option<Remedy>) {
+        self.reword("", |verdict| {
+            let words = &mut verdict.explanation;
+            for (step, kind) in words.next_steps.iter_mut().zip(&words.next_step_kinds) {
+                if let Some(remedy) = anew(*kind) {
+                    *step = remedy.to_string();
+                }
+            }
+        });
+    }
+
+    /// Its next steps that offer higher limits, as they read without a value.
+    pub fn next_steps_without_limits(&self) -> impl Iterator<Item = Remedy> {
+        let kinds = self.explanation.next_step_kinds.iter();
+        kinds.filter_map(|kind| kind.with_limits(self.readers.len() <= 1, None))
     }
 
     /// Its next steps of these kinds.

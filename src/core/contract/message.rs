@@ -1,9 +1,10 @@
-//! The message of a verdict, in three lengths. Each opens with who loses what, and the one thing to do first.
+//! The message of a verdict, in four lengths. Each opens with who loses what, and then the one thing to do first.
 use super::{Explanation, Outcome, RemedyKind, Verdict};
 
 /// How much of a verdict a message has.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Length {
+    Brief,
     Opening,
     Short,
     Whole,
@@ -52,11 +53,7 @@ impl Explanation {
 impl Verdict {
     /// The start of the message: the change, what becomes of it, and why.
     pub fn brief(&self) -> String {
-        let Explanation { finding, cause, .. } = self.parts();
-        match self.message.split_once(&cause).filter(|_| !cause.is_empty()) {
-            Some((start, _)) => format!("{start}{cause}"),
-            None => finding,
-        }
+        self.shortened_to(Length::Brief)
     }
 
     /// [`Self::brief`] and the first step.
@@ -101,8 +98,8 @@ impl Verdict {
         );
         let rest = all.split_off(1 + all.iter().position(|one| words.has_cause(one)).unwrap_or(0));
         let first_step = words.first_step();
-        all.extend(first_step.cloned());
-        if length != Length::Opening {
+        all.extend(first_step.filter(|_| length >= Length::Opening).cloned());
+        if length >= Length::Short {
             all.extend(rest);
             let closest = self
                 .closest_reader
@@ -157,6 +154,7 @@ mod tests {
         let mut verdict = blocked();
         verdict.add_next_step(Remedy::StartAbsentGroup { limits: None });
         verdict.add_warning("seconds".to_owned());
+        assert_eq!(verdict.brief(), "blocked: b loses");
         assert_eq!(verdict.opening(), "blocked: b loses. Start it");
         assert_eq!(
             verdict.short_message(),

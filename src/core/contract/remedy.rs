@@ -52,6 +52,10 @@ sentences! {
     RunStoppedReader { is_one_reader: bool, limits: Option<String> } =>
         format!("Let {} run and commit{}", whom(is_one_reader), or_choose(limits));
     StartAbsentGroup { limits: Option<String> } => format!("Start it{}", or_choose(limits));
+    CoverJob { limits: Option<String> } => format!(
+        "Choose {}, because nothing shows when it runs next",
+        limits.as_deref().unwrap_or("higher limits")
+    );
     ShortenMargin => "To give a stopped reader less time, set a shorter safety margin with spec.readers.headroom";
     CoverDeclaredReader { limits: Option<String> } => format!(
         "Choose {}, because all that has arrived within its behindAtMost counts as unread",
@@ -118,6 +122,24 @@ sentences! {
 }
 
 impl RemedyKind {
+    /// The step of this kind, if it is one that offers higher limits.
+    pub(crate) fn with_limits(self, is_one_reader: bool, limits: Option<String>) -> Option<Remedy> {
+        Some(match self {
+            Self::AwaitReader => Remedy::AwaitReader {
+                is_one_reader,
+                limits,
+            },
+            Self::RunStoppedReader => Remedy::RunStoppedReader {
+                is_one_reader,
+                limits,
+            },
+            Self::StartAbsentGroup => Remedy::StartAbsentGroup { limits },
+            Self::CoverJob => Remedy::CoverJob { limits },
+            Self::CoverDeclaredReader => Remedy::CoverDeclaredReader { limits },
+            _ => return None,
+        })
+    }
+
     /// The steps that give something up, or are for later. Where a verdict has another step, only its whole message has
     /// these.
     pub const OTHER_WAYS_OUT: &[Self] = &[

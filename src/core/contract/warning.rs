@@ -49,9 +49,11 @@ sentences! {
         list_readers(readers.iter().map(|(kind, name)| (*kind, name.as_str()))),
         if more > 0 { format!(", and {more} more") } else { String::new() }
     );
-    OffsetsExpire { group: String, may_run: bool, after_ms: i64 } => format!(
-        "{}, and this check no longer counts it unless it is listed under spec.readers.required",
-        offsets_expire(&group, may_run, after_ms)
+    OffsetsExpire { group: String, after_ms: i64 } => format!(
+        "group {} no longer counts once its offsets expire, {} after it has stopped; to keep it, list it under \
+         spec.readers.required",
+        text::name(&group),
+        show_duration_ms(after_ms)
     );
     UnknownArrivals { reader: String, behind_at_most_ms: i64 } => format!(
         "earlier arrivals are unknown, so declared reader {} can lose records that came within the last {} with older \
@@ -157,16 +159,11 @@ sentences! {
 
 /// What verdicts, events and `readers` say of a stopped group that is not required and has unread records. One that
 /// commits without members `may_run` still.
-pub fn offsets_expire(group: &str, may_run: bool, after_ms: i64) -> String {
+pub fn offsets_expire(group: &str, after_ms: i64) -> String {
     format!(
-        "group {} {} its offsets expire {} after that (offsets.retention.minutes); on a Kafka cluster its consumers then \
+        "group {} has stopped, and its offsets expire {} after that (offsets.retention.minutes); on a Kafka cluster its consumers then \
          fall back to auto.offset.reset",
         text::name(group),
-        if may_run {
-            "has no members; if it has stopped,"
-        } else {
-            "has stopped, and"
-        },
         show_duration_ms(after_ms)
     )
 }

@@ -117,6 +117,15 @@ pub enum KeyLoss {
     AfterCompaction,
 }
 
+/// A group without members, which may come back only tomorrow.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AbsentGroup {
+    pub kind: ReaderKind,
+    pub name: String,
+    /// Whether it never had members, so that it may just as well be waiting for a record.
+    pub is_job: bool,
+}
+
 /// What the action does to the readers of the topic.
 #[derive(Debug, Clone)]
 pub struct ReaderFacts {
@@ -130,8 +139,8 @@ pub struct ReaderFacts {
     pub closest: Option<ClosestReader>,
     /// A group with unread records that would count as stopped, or might, under another name.
     pub running_by_name: Option<(ReaderKind, String)>,
-    /// A group whose members have left, and for which a change that nobody will watch keeps new records too briefly.
-    pub absent: Option<(ReaderKind, String)>,
+    /// A group for which a change that nobody will watch keeps new records too briefly.
+    pub absent: Option<AbsentGroup>,
     /// The slowest reader of each partition that gets a size limit.
     pub unread: Vec<UnreadBytes>,
     /// Whether an application restores a table from the topic.

@@ -17,8 +17,8 @@ pub use checks::min_age_weakened::shorter_min_age;
 pub use checks::readers::remedies::for_forgotten_groups;
 pub(crate) use checks::seconds::meant_in_seconds;
 pub use facts::{
-    Action, Alteration, Edits, Facts, KeyLoss, LogFacts, ReaderFacts, Unchecked, UnknownFact, UnreadBytes,
-    edits,
+    AbsentGroup, Action, Alteration, Edits, Facts, KeyLoss, LogFacts, ReaderFacts, Unchecked, UnknownFact,
+    UnreadBytes, edits,
 };
 pub use finding::Remarks;
 pub use followed_rules::under_rules;

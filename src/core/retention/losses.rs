@@ -252,8 +252,8 @@ impl Losses {
             .extend(risk.is_expired.then(|| Arc::clone(&risk.name)));
         self.stopped.extend(risk.is_later.then(|| Arc::clone(&risk.name)));
         self.has_early_loss |= !risk.is_later;
-        if total.detail.is_none() {
-            (total.detail, total.is_gone) = (risk.detail(), risk.gone.is_some());
+        if total.detail.is_none() && !total.is_stopped {
+            (total.detail, total.is_gone) = (risk.circumstance(), risk.gone.is_some());
             total.is_stopped = risk.is_later && !total.is_gone && !risk.is_expired;
         }
         let partition = self.partitions.len().saturating_sub(1);

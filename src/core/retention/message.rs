@@ -49,17 +49,22 @@ impl fmt::Display for LastSeen {
 impl AtRisk {
     /// Why the reader is at risk, where its position alone does not show it.
     pub(crate) fn detail(&self) -> Option<String> {
+        let margin = || {
+            format!(
+                "has stopped, so its safety margin is {}",
+                show_duration_ms(STOPPED_MARGIN_MS)
+            )
+        };
+        self.circumstance().or_else(|| self.is_later.then(margin))
+    }
+
+    /// The detail, unless it is only that the reader has stopped.
+    pub(super) fn circumstance(&self) -> Option<String> {
         if let Some(last_seen) = self.gone {
             return Some(last_seen.to_string());
         }
         Some(match self.counted_position {
             CountedPosition::At(_) if self.is_expired => "its offset has expired or was deleted".to_owned(),
-            CountedPosition::At(_) if self.is_later => {
-                format!(
-                    "has stopped, so its safety margin is {}",
-                    show_duration_ms(STOPPED_MARGIN_MS)
-                )
-            }
             CountedPosition::At(_) if self.blocked_by_transaction => {
                 "an open transaction blocks consumers with isolation.level=read_committed here".to_owned()
             }

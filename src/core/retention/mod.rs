@@ -51,7 +51,7 @@ pub use hints::step_for_reader;
 pub use impact::{BlockedPartition, Impact, check_readers};
 pub use losses::{AtRisk, Loss, Losses};
 pub(crate) use message::unread_records;
-pub use moving::CommitMoves;
+pub use moving::{CommitMoves, MAX_PAUSE_MS};
 pub use plan::{Blocked, Deletion, DeletionReason, FutureTime, PassView, Plan};
 pub use profile::{CLOCK_TOLERANCE_MS, SegmentFacts, SegmentProfile, WithoutFuture};
 pub use projected_partition::{

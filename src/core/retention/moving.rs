@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// The longest pause between two commits of a group that is live.
-pub(super) const MAX_PAUSE_MS: i64 = 600_000;
+pub const MAX_PAUSE_MS: i64 = 600_000;
 const MAX_PAUSE: Duration = Duration::from_millis(MAX_PAUSE_MS.unsigned_abs());
 
 /// When the commits of groups without members have advanced, by topic and group.

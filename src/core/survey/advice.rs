@@ -3,7 +3,7 @@ use serde::{Deserialize, Serialize};
 
 use super::findings::ABANDONED_AFTER_MS;
 use super::{PositionSurvey, TopicSurvey};
-use crate::contract::{EffectiveValue, Remedy, Verdict, WarningKind};
+use crate::contract::{EffectiveValue, Verdict, WarningKind};
 use crate::keys::RETENTION_MS;
 use crate::retention::{DEFAULT_OUTAGE_MS, is_for_ever, is_lasting_reader};
 use crate::settings::ValueSource;
@@ -94,23 +94,12 @@ impl Verdict {
         let Some(ms) = self.advised_retention_ms(topic) else {
             return;
         };
-        let limits = Some(match (needs_ms, show_duration_ms(ms)) {
+        let limits = match (needs_ms, show_duration_ms(ms)) {
             (true, shown) => format!("{RETENTION_MS} {ms} ({shown})"),
             (false, shown) => format!("{RETENTION_MS} {shown}"),
-        });
+        };
         let is_one_reader = self.readers.len() == 1;
-        self.reword_next_step(&Remedy::AwaitReader {
-            is_one_reader,
-            limits: limits.clone(),
-        });
-        self.reword_next_step(&Remedy::RunStoppedReader {
-            is_one_reader,
-            limits: limits.clone(),
-        });
-        self.reword_next_step(&Remedy::CoverDeclaredReader {
-            limits: limits.clone(),
-        });
-        self.reword_next_step(&Remedy::StartAbsentGroup { limits });
+        self.reword_next_steps(|kind| kind.with_limits(is_one_reader, Some(limits.clone())));
     }
 
     /// The `retention.ms` to choose instead of one that is blocked: the age of the oldest unread record plus an outage, which

@@ -283,7 +283,8 @@ impl Inspection<'_> {
         let lacks_offsets = reader.required && reader.positions.iter().all(|one| one.position.is_none());
         if reader.kind.is_group() && (is_gone || lacks_offsets) && !self.topic.resumes_expired_offsets {
             let step = "restore its offsets (tidemark explain ReaderVanished), or it may skip what is unread";
-            return Some(step.to_owned());
+            let proviso = if is_gone { "" } else { "unless it is new, " };
+            return Some(format!("{proviso}{step}"));
         }
         let out_of_range = reader.positions.iter().filter(|one| one.lost > 0);
         let partitions = Vec::from_iter(out_of_range.map(|one| one.partition));

@@ -307,7 +307,7 @@ impl ReaderWatch {
             let message = match danger {
                 Danger::Expiry { group, .. } => format!(
                     "{topic}: {}",
-                    offsets_expire(group, false, self.readers.offsets_retention_ms)
+                    offsets_expire(group, self.readers.offsets_retention_ms)
                 ),
                 Danger::Loss {
                     reader, partition, ..

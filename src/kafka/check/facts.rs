@@ -236,7 +236,11 @@ impl ObservedChange<'_> {
             }
         }
         found.remarks.warnings.extend(match is_blocked {
-            true if self.state.has_remembered_readers(self.topic) => None,
+            true if self.state.has_remembered_readers(self.topic)
+                || self.state.published.is_watched(self.topic) =>
+            {
+                None
+            }
             true => self.expiry_warning(&found.impact),
             false => self.unproven_mirror(),
         });
@@ -330,7 +334,6 @@ impl ObservedChange<'_> {
         })?;
         Some(Warning::OffsetsExpire {
             group: group.name.to_string(),
-            may_run: self.state.groups.only_commits(&group.name),
             after_ms: self.settings.offsets_retention_ms?,
         })
     }

@@ -360,7 +360,7 @@ fn expiring(survey: &Survey) -> BTreeMap<Warning, String> {
     for topic in &survey.topics {
         for group in topic.counted() {
             if let Some(kept_ms) = group.expires_after_ms {
-                let message = format!("{}: {}", topic.name, offsets_expire(&group.name, false, kept_ms));
+                let message = format!("{}: {}", topic.name, offsets_expire(&group.name, kept_ms));
                 warnings.insert(Warning::new(topic, group, Danger::Expiry), message);
             }
         }

@@ -151,6 +151,9 @@ fn row(one: &Planned) -> String {
     };
     let reason = one.reason_in_words(one.reason());
     let mut changes = one.untold().unwrap_or_else(|| one.changes());
+    if changes.is_empty() {
+        changes.push_str(one.verdict.label());
+    }
     if let Some(deleted) = one.large_share().and_then(|_| one.verdict.deleted_by_lowering()) {
         let _ = write!(changes, "; {deleted}");
     }

@@ -144,12 +144,7 @@ fn totals(layout: Layout, verdict: &Verdict) -> String {
     });
     let headers = ["READER", "STATE", "BEHIND", "PARTITIONS", "WOULD LOSE"];
     let more = (verdict.more_readers > 0).then(|| format!("and {} more readers", verdict.more_readers));
-    // The column STATE says that a reader has stopped.
-    let details = verdict
-        .readers
-        .iter()
-        .filter(|reader| layout.is_verbose || !reader.is_stopped);
-    let details = details.filter_map(|reader| {
+    let details = verdict.readers.iter().filter_map(|reader| {
         Some(format!(
             "{}: {}",
             text::name(&reader.name),
@@ -313,6 +308,16 @@ mod tests {
   Lowest that passes now, with no time for an outage: retention.ms 193h
 ";
         assert_eq!(plain(&refused), expected);
+    }
+
+    #[test]
+    fn the_totals_say_what_keeps_a_stopped_reader_back() {
+        let mut refused = refused();
+        let reader = r#"[{"kind": "Group", "name": "billing", "partitions": 2, "recordsAtRisk": 7, "recordsAtLeast": 7,
+            "isStopped": true, "detail": "its offset has expired"}]"#;
+        refused.readers = serde_json::from_str(reader).unwrap();
+        let shown = totals(Layout::new(None, false), &refused);
+        assert!(shown.contains("billing: its offset has expired"), "{shown}");
     }
 
     #[test]

@@ -15,10 +15,10 @@ pub(super) fn check(facts: &Facts, earlier: &Findings) -> Option<Finding> {
     if earlier.is_blocked() {
         return None;
     }
-    if let Some((kind, name)) = &facts.readers.absent
+    if let Some(group) = &facts.readers.absent
         && facts.ruling_on_readers().0 == Outcome::Applied
     {
-        return Some(wording::absent_group(facts, *kind, name));
+        return Some(wording::absent_group(facts, group));
     }
     // The rule for compacted topics has accepted the loss of old keys, which is graver than that of a reader.
     if earlier.decided_by().is_some() && facts.ruling_on_readers().0 == Outcome::Applied {

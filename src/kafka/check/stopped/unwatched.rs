@@ -1,9 +1,11 @@
-//! A lowering that no manager will watch. Nothing takes it back for a job that runs each night, so a group whose members
-//! have left keeps its longer safety margin also at the end of the log, for the records that are yet to come.
+//! A lowering that no manager will watch. Nothing takes it back for a job that runs each night, so a group without members
+//! keeps its longer safety margin also at the end of the log, for the records that are yet to come.
 use tidemark_core::contract::SafeLimit;
-use tidemark_core::decision::ReaderFacts;
+use tidemark_core::decision::{AbsentGroup, ReaderFacts};
 use tidemark_core::keys::{RETENTION_BYTES, RETENTION_MS};
-use tidemark_core::retention::{Activities, Activity, CheckPeriod, CountedReader, is_lower};
+use tidemark_core::retention::{
+    Activities, Activity, CheckPeriod, CountedReader, MAX_PAUSE_MS, Membership, is_lower,
+};
 use tidemark_kafka_client::ClusterClient;
 
 use crate::check::facts::CheckedPartition;
@@ -32,17 +34,21 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         let Some(period) = period.filter(|_| is_unwatched) else {
             return Ok(());
         };
-        // A group leaves all partitions together.
-        let has_left =
-            |one: &&CountedReader| one.reader.kind.is_group() && activities.of(one)(0) == Activity::Stopped;
-        let Some(group) = counted.iter().find(has_left) else {
+        let absent = counted
+            .iter()
+            .filter_map(|one| self.if_absent(one, activities, partitions));
+        let Some(group) = absent.min_by_key(|group| group.is_job) else {
             return Ok(());
         };
         let needed = self.limits_for(period.headroom_ms, partitions);
         if needed.is_empty() || self.is_quiet(partitions).await? {
             return Ok(());
         }
-        facts.absent = Some((group.reader.kind, group.reader.name.to_string()));
+        // Records that have just arrived show whether a job runs, and the check of stopped readers goes by them.
+        if group.is_job && self.has_record_within(MAX_PAUSE_MS, partitions).await? {
+            return Ok(());
+        }
+        facts.absent = Some(group);
         // Without a value for the unread records, no value is known to be safe.
         if facts.impact.losses.is_empty() || !facts.lowest_safe.is_empty() {
             for limit in needed {
@@ -53,6 +59,26 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             }
         }
         Ok(())
+    }
+
+    /// The reader, if it is a group without members that was not seen to advance.
+    fn if_absent(
+        &self,
+        counted: &CountedReader,
+        activities: &Activities,
+        partitions: &[CheckedPartition<'_>],
+    ) -> Option<AbsentGroup> {
+        let (observed, reader, activity) = (self.observed, &counted.reader, activities.of(counted));
+        let mut all = partitions.iter().map(|one| activity(one.log.bounds.partition));
+        let membership = (observed.state.groups).membership(reader.kind, &reader.name, observed.topic);
+        // A group leaves all partitions together.
+        let has_left = reader.kind.is_group() && activity(0) == Activity::Stopped;
+        let is_job = membership == Membership::Job && all.all(|one| one == Activity::Unseen);
+        (has_left || is_job).then(|| AbsentGroup {
+            kind: reader.kind,
+            name: reader.name.to_string(),
+            is_job: !has_left,
+        })
     }
 
     /// For each limit that is lowered too far, the least value that keeps a new record for `margin_ms`, or for as long as
@@ -89,16 +115,22 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         let age_limit_ms = brokers
             .filter_map(|(before, _)| before.rules.age_limit_ms())
             .min();
-        let mut filled = Vec::new();
-        for checked in partitions {
-            let bounds = checked.log.bounds;
-            if bounds.log_start < bounds.high_watermark {
-                filled.push(&checked.log);
-            } else if !is_quiet_when_empty(bounds.high_watermark, age_limit_ms) {
-                return Ok(false);
-            }
-        }
-        let since_ms = self.now_ms.saturating_sub(QUIET_MS).max(0);
-        Ok(self.first_since(filled, since_ms).await?.is_empty())
+        let may_have_had_records = partitions.iter().map(|one| one.log.bounds).any(|bounds| {
+            bounds.log_start >= bounds.high_watermark
+                && !is_quiet_when_empty(bounds.high_watermark, age_limit_ms)
+        });
+        Ok(!may_have_had_records && !self.has_record_within(QUIET_MS, partitions).await?)
+    }
+
+    /// Whether a partition has a record that is at most so old, ms.
+    async fn has_record_within(
+        &self,
+        ms: i64,
+        partitions: &[CheckedPartition<'_>],
+    ) -> Result<bool, PlanError> {
+        let logs = partitions.iter().map(|one| &one.log);
+        let filled = Vec::from_iter(logs.filter(|log| log.bounds.log_start < log.bounds.high_watermark));
+        let since_ms = self.now_ms.saturating_sub(ms).max(0);
+        Ok(!self.first_since(filled, since_ms).await?.is_empty())
     }
 }

@@ -15,6 +15,7 @@ struct Scene {
     reconciler: Reconciler<FakeStorage>,
     clock: Arc<ManualClock>,
     events: Vec<&'static str>,
+    notes: Vec<String>,
     status_writes: usize,
     other_owner: Existence,
     stats_after: Duration,
@@ -59,6 +60,7 @@ impl Scene {
             reconciler: Reconciler::new(storage, Arc::<ManualClock>::clone(&clock) as Arc<dyn Clock>),
             clock,
             events: Vec::new(),
+            notes: Vec::new(),
             status_writes: 0,
             other_owner: Existence::Exists,
             stats_after: Duration::ZERO,
@@ -99,6 +101,8 @@ impl Scene {
         }
         self.events
             .extend(reconciliation.events.iter().map(|event| event.reason));
+        self.notes
+            .extend(reconciliation.events.iter().map(|event| event.note.clone()));
         reconciliation
     }
 
@@ -265,6 +269,10 @@ async fn a_refusal_stays_reported_and_the_change_goes_in_when_the_reader_has_cau
     assert_eq!(scene.condition("Stalled"), "absent");
     assert_eq!(scene.in_force("retention.ms"), "86400000");
     assert_eq!(scene.events, ["Applied", "Refused", "Resumed"]);
+    assert_eq!(
+        scene.notes[2],
+        "the blocked change is applied: retention.ms 7d → 1d"
+    );
 }
 
 #[tokio::test]

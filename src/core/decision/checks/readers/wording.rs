@@ -1,12 +1,11 @@
 //! The decision on the readers as a finding, with its sentences.
 use super::remedies;
 use crate::contract::{
-    ACCEPT_LOSS_ANNOTATION, MOST_READERS_LISTED, Outcome, ReaderKind, ReaderTotal, Remedy, Warning,
-    totals_in_words,
+    ACCEPT_LOSS_ANNOTATION, MOST_READERS_LISTED, Outcome, ReaderTotal, Remedy, Warning, totals_in_words,
 };
 use crate::decision::finding::{Finding, Remarks, Ruling};
 use crate::decision::subject::subject;
-use crate::decision::{Action, Alteration, Facts, ReaderFacts, Unchecked};
+use crate::decision::{AbsentGroup, Action, Alteration, Facts, ReaderFacts, Unchecked};
 use crate::keys::effects::effect;
 use crate::reason::Reason;
 use crate::retention::{AtRisk, Impact, Reading, STOPPED_MARGIN_MS, unread_records};
@@ -286,16 +285,20 @@ fn margin_of_stopped_readers(impact: &Impact) -> String {
 }
 
 /// The block for a group that has read everything, and would lose the records that come while it is away.
-pub(super) fn absent_group(facts: &Facts, kind: ReaderKind, name: &str) -> Finding {
+pub(super) fn absent_group(facts: &Facts, group: &AbsentGroup) -> Finding {
+    let limits = remedies::at_least(&facts.readers.lowest_safe);
+    let (state, remedy) = match group.is_job {
+        true => ("may have stopped", Remedy::CoverJob { limits }),
+        false => ("has stopped", Remedy::StartAbsentGroup { limits }),
+    };
     let cause = format!(
-        "{} has stopped, and could lose records that arrive within the next {}",
-        kind.named(name),
+        "{} {state}, and could lose records that arrive within the next {}",
+        group.kind.named(&group.name),
         show_duration_ms(STOPPED_MARGIN_MS)
     );
-    let limits = remedies::at_least(&facts.readers.lowest_safe);
     Finding::blocks(Reason::SlowReader, &subject(facts), &cause)
         .with_note("No manager will watch this change, so a group without members counts although it has read everything")
-        .with_remedy(Remedy::StartAbsentGroup { limits })
+        .with_remedy(remedy)
         .with_remedy(Remedy::ShortenMargin)
 }
 
