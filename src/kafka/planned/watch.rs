@@ -154,7 +154,7 @@ impl AdvanceWatch {
 fn unseen_blockers(state: &ClusterState, topic: &Arc<str>, facts: &Facts) -> Vec<UnseenReader> {
     let impact = &facts.readers.impact;
     let is_blocked_anyway = !facts.unknown.is_empty()
-        || facts.readers.absent.is_some()
+        || facts.readers.absent.as_ref().is_some_and(|group| !group.is_job)
         || facts.logs.below_min_age.is_some()
         || facts.logs.key_loss.is_some()
         || (impact.lacks_reader && facts.policy.when_none == WhenNone::Refuse);
