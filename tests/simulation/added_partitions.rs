@@ -34,7 +34,7 @@ fn fill_second_partition(simulation: &Simulation) {
 async fn assert_blocked_by_job(simulation: &mut Simulation) {
     declare(simulation, LOWERED).await;
     let (reason, message) = simulation.condition("RetentionApplied").unwrap();
-    let cause = "on partition 1 (assigned, no committed offset: reads from the log start)";
+    let cause = "on partition 1 (no committed offset for a partition: reads from the log start)";
     assert!(
         reason == "SlowReader" && message.contains("blocked: group flink ") && message.contains(cause),
         "{message}"

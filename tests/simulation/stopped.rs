@@ -66,7 +66,7 @@ fn a_group_whose_members_have_left_blocks_a_limit_that_leaves_it_less_than_a_day
         assert_outcome(&verdict, Outcome::Refused);
         for words in [
             "group billing would have at most 20h left",
-            "choose at least retention.ms 1d",
+            "Start it and keep it running, or choose at least retention.ms 1d",
             "readers.headroom",
         ] {
             assert!(verdict.message.contains(words), "{}", verdict.message);

@@ -155,13 +155,16 @@ mod tests {
         verdict.add_next_step(Remedy::StartAbsentGroup { limits: None });
         verdict.add_warning("seconds".to_owned());
         assert_eq!(verdict.brief(), "blocked: b loses");
-        assert_eq!(verdict.opening(), "blocked: b loses. Start it");
+        assert_eq!(
+            verdict.opening(),
+            "blocked: b loses. Start it and keep it running"
+        );
         assert_eq!(
             verdict.short_message(),
-            "blocked: b loses. Start it. Warning: seconds"
+            "blocked: b loses. Start it and keep it running. Warning: seconds"
         );
         let whole = format!(
-            "blocked: b loses. Start it. Offsets. Warning: seconds. {}. Not checked: mirrors",
+            "blocked: b loses. Start it and keep it running. Offsets. Warning: seconds. {}. Not checked: mirrors",
             Remedy::ShortenMargin
         );
         assert_eq!(verdict.message, whole);
@@ -171,7 +174,7 @@ mod tests {
         assert!(
             verdict
                 .opening()
-                .ends_with("rolled back. blocked: b loses. Start it"),
+                .ends_with("rolled back. blocked: b loses. Start it and keep it running"),
             "{verdict:?}"
         );
         assert!(verdict.short_message().starts_with(&verdict.opening()));

@@ -56,10 +56,11 @@ impl ReaderTotal {
         }
     }
 
-    /// `live`, `no members`, `stopped`, `gone`, or the kind of a reader that is no group.
+    /// `live`, `stuck` (live, but stopped on a partition), `no members`, `stopped`, `gone`, or the kind of a reader that is no group.
     pub fn state(&self) -> &'static str {
         match self.live {
             Some(false) if self.is_gone => "gone",
+            Some(true) if self.is_stopped => "stuck",
             _ if self.is_stopped && self.kind.is_group() => "stopped",
             Some(true) => "live",
             Some(false) => "no members",

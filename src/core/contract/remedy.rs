@@ -51,7 +51,7 @@ sentences! {
         format!("Let {} catch up{}", whom(is_one_reader), or_choose(limits));
     RunStoppedReader { is_one_reader: bool, limits: Option<String> } =>
         format!("Let {} run and commit{}", whom(is_one_reader), or_choose(limits));
-    StartAbsentGroup { limits: Option<String> } => format!("Start it{}", or_choose(limits));
+    StartAbsentGroup { limits: Option<String> } => format!("Start it and keep it running{}", or_choose(limits));
     CoverJob { limits: Option<String> } => format!(
         "Choose {}, because nothing shows when it runs next",
         limits.as_deref().unwrap_or("higher limits")

@@ -77,7 +77,7 @@ impl AtRisk {
                 "no offset sync: copies from the log start".to_owned()
             }
             CountedPosition::FromStart => {
-                "assigned, no committed offset: reads from the log start".to_owned()
+                "no committed offset for a partition: reads from the log start".to_owned()
             }
             CountedPosition::Unknown(Unknown::BeyondEnd(next)) if self.reading == Reading::LastRead => {
                 format!(

@@ -255,13 +255,13 @@ async fn a_plan_calls_a_group_stopped_only_if_it_would_get_the_margin_of_a_day()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_plan_calls_a_group_with_a_member_stopped_until_its_commit_advances() {
+async fn a_plan_calls_a_group_with_a_member_stuck_until_its_commit_advances() {
     let scene = scene(HOUR).await;
     read_and_leave(&scene, 4).await;
     assert_eq!(words(&scene).await.0, "stopped");
     scene.clock.advance_ms(11 * MINUTE);
     let mut member = join(&scene).await;
-    assert_eq!(words(&scene).await.0, "stopped");
+    assert_eq!(words(&scene).await.0, "stuck");
     assert_eq!(member.commit(0, 5).await, 0);
     assert_eq!(words(&scene).await.0, "live");
 }

@@ -318,6 +318,10 @@ mod tests {
         refused.readers = serde_json::from_str(reader).unwrap();
         let shown = totals(Layout::new(None, false), &refused);
         assert!(shown.contains("billing: its offset has expired"), "{shown}");
+        for (live, state) in [(false, " stopped "), (true, " stuck ")] {
+            refused.readers[0].live = Some(live);
+            assert!(totals(Layout::new(None, false), &refused).contains(state));
+        }
     }
 
     #[test]

@@ -52,13 +52,18 @@ pub(super) fn for_slow_readers(facts: &Facts) -> Vec<Remedy> {
     let mut remedies = match losses.are_all_of_stopped_readers() {
         true => {
             let limits = at_least(&facts.readers.lowest_safe);
-            vec![
-                Remedy::RunStoppedReader {
+            // A group that reads everything and leaves again would still block the change.
+            let absent = facts.readers.absent.as_ref();
+            let has_to_stay =
+                absent.is_some_and(|group| !group.is_job && is_one_reader && readers[0].name == group.name);
+            let run = match has_to_stay {
+                true => Remedy::StartAbsentGroup { limits },
+                false => Remedy::RunStoppedReader {
                     is_one_reader,
                     limits,
                 },
-                Remedy::ShortenMargin,
-            ]
+            };
+            vec![run, Remedy::ShortenMargin]
         }
         // The lowest limit for a reader that is behind changes with every check, and so would the status.
         false if readers.iter().all(|reader| reader.live == Some(false)) => {
