@@ -93,8 +93,10 @@ mod needs_root {
 
     fn has_health(engine: &Tidemark, reason: &str) {
         eventually(reason, TIMEOUT, || {
-            let health = engine.get("/v1/topics/t")["health"].take();
-            (health["reason"] == reason).then_some(()).ok_or(health)
+            // After a kill it answers 503 until it has checked its logs.
+            let reply = engine.http("GET", "/v1/topics/t", None);
+            let is_so = reply.status == 200 && reply.json(200)["health"]["reason"] == reason;
+            is_so.then_some(()).ok_or(reply.body)
         });
     }
 

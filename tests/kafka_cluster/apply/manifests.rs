@@ -5,6 +5,7 @@ use tidemark_kafka_client::ClusterClient as _;
 
 use super::{DAY, Scene, commands};
 use crate::support::kafka::tool_on;
+use crate::support::shell::ends_with;
 use crate::support::wait::{TIMEOUT, until};
 
 const KAFKA: &str = "--kafka localhost:9092";
@@ -67,7 +68,14 @@ fn two_jobs_apply_one_directory(scene: &Scene) {
                 &format!("{{partitions: {partitions}, config: {{retention.ms: {days}d}}}}"),
             );
         }
-        let job = || scene.run(&format!("tidemark apply {KAFKA} -f topics --yes"), 0, "");
+        let script = format!("tidemark apply {KAFKA} -f topics --yes");
+        // The controller knows the topics of the other job before the brokers list them, and a job then asks for another try.
+        let job = || {
+            if let Err(why) = ends_with(&scene.shell.start(&script), 0, "") {
+                assert!(why.contains("do not list it yet"), "{why}");
+                scene.run(&script, 0, "");
+            }
+        };
         std::thread::scope(|scope| [scope.spawn(job), scope.spawn(job)].map(|job| job.join().unwrap()));
         assert_eq!(
             (scene.partitions("d"), scene.days("d")),
