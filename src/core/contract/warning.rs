@@ -157,8 +157,7 @@ sentences! {
         format!("spec.replicas is {replicas}, but the engine keeps one copy of each record");
 }
 
-/// What verdicts, events and `readers` say of a stopped group that is not required and has unread records. One that
-/// commits without members `may_run` still.
+/// What events and `readers` say of a stopped group that is not required and has unread records.
 pub fn offsets_expire(group: &str, after_ms: i64) -> String {
     format!(
         "group {} has stopped, and its offsets expire {} after that (offsets.retention.minutes); on a Kafka cluster its consumers then \
